@@ -17,11 +17,9 @@ use lapin::options::{
 };
 use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::{
-    Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, QueueLimits, RetryPolicy, Service, ServiceRef,
-    Transport,
-};
+use ordain::internal::transport::{Amqp, Executor, Handle, Host, HostConfig, QueueLimits, RetryPolicy};
+use ordain::transport::{Cx, Fault, Service, ServiceRef, Transport};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;

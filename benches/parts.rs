@@ -10,10 +10,8 @@ use actix::{Actor, Addr, Context, Handler};
 use actix_rt::SystemRunner;
 use divan::Bencher;
 use divan::counter::ItemsCount;
-use ordain::transport::{
-    Cx, Executor, Fault, Handle, Host, HostConfig, InProcess, QueueLimits, RetryPolicy, Service, ServiceRef,
-    Transport,
-};
+use ordain::internal::transport::{Executor, Handle, Host, HostConfig, QueueLimits, RetryPolicy};
+use ordain::transport::{Cx, Fault, InProcess, Service, ServiceRef, Transport};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 

@@ -2,43 +2,31 @@
 //!
 //! The services are actors. Their messages travel in process or over AMQP, by configuration alone.
 //!
-//! # Supported API
+//! # Supported names
 //!
 //! | To | Use |
 //! |---|---|
 //! | test against a whole deployment in one process | [`testing`] (feature `testing`) |
-//! | run services inside your program | [`deployment`], [`config`] |
-//! | call a service, or define your own | [`transport`] and the messages in the `api` module of each of the [`actors`] |
-//! | add a name server driver | [`actors::worker::backends::Backend`] |
-//! | turn other notifications into records | [`actors::sink::Handler`] |
-//! | add a database engine | [`store::Driver`] |
-//! | replace the message transport | [`transport::Transport`] |
-//! | replace the lock manager | [`coordinator::Coordinator`] |
+//! | test against a single service | [`transport::Fake`] and [`transport::Chaos`], with [`actors::central::api::Central`] |
+//! | run services inside your program | [`deployment`] and [`config`] |
+//! | add a name server driver | [`actors::worker::backends`] |
+//! | turn other notifications into records | [`actors::sink`] |
 //!
-//! [`domain`] and [`clock`] hold the types that these use. Items hidden from this documentation are internal. Code
-//! written against them in any release keeps compiling, but new code should avoid them.
+//! The other modules hold the types in the signatures of these. Structs may gain fields, and enums variants.
+//!
+//! What this documentation does not show can change in any release: the crates `ordain-*`, the module `internal`, and
+//! the services' messages other than [`GetZone`](actors::central::api::zones::GetZone).
 #![forbid(unsafe_code)]
 
 pub mod actors;
-pub mod clock;
-pub mod config;
 pub mod deployment;
+mod dns;
+mod http;
 #[doc(hidden)]
-pub mod dns;
-pub mod domain;
-#[doc(hidden)]
-pub mod health;
-#[doc(hidden)]
-pub mod http;
-#[doc(hidden)]
-pub mod migration;
-#[doc(hidden)]
-pub mod remote;
-pub mod store;
-mod sync;
-#[doc(hidden)]
-pub mod telemetry;
+pub mod internal;
+mod supported;
 #[cfg(feature = "testing")]
 pub mod testing;
-mod tls;
 pub mod transport;
+
+pub use self::supported::{clock, config, domain, remote, store};

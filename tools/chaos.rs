@@ -15,12 +15,16 @@
 
 #[path = "../raft/examples/seeds/mod.rs"]
 mod seeds;
+#[path = "../tests/suites"]
+#[allow(dead_code, reason = "each program uses only a part of the suites")]
+mod suites {
+    pub(crate) mod chaos;
+}
 
 use std::process::ExitCode;
 
-use ordain::testing::chaos::{Repair, Report, play, play_on_hosts, play_without};
-
 use self::seeds::{Run, Runner};
+use crate::suites::chaos::{Repair, Report, play, play_on_hosts, play_without};
 
 const COMMAND: &str = "cargo run --profile ci --example chaos --";
 const COMMAND_ON_HOSTS: &str = "cargo run --profile ci --example chaos -- --layout hosts";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordain::domain::ids::ZoneId;
+use ordain_domain::ids::ZoneId;
 
 use crate::api::settled;
 use crate::http::{Client, repeat};

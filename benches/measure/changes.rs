@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

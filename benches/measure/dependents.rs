@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ordain::store::Store;
+use ordain_store::Store;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

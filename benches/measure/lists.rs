@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
-use ordain::store::Store;
+use ordain_store::Store;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};

@@ -24,18 +24,18 @@
 //! |---|---|---|
 //! | Link-time optimization in the profile `dist`; mimalloc without huge pages (they double idle memory) | `Cargo.toml`, `main.rs` | reads |
 //! | Profile-guided optimisation of releases | `scripts/train` | reads |
-//! | Buffered log lines, formatted directly; one route pattern per path | `telemetry/`, `http/routes.rs` | reads |
+//! | Buffered log lines, formatted directly; one route pattern per path | `crates/runtime/src/telemetry/`, `http/routes.rs` | reads |
 //! | Messages without an ordering key skip the mailbox, and a local caller runs the handler | `transport/host.rs`, `transport/pending_reply.rs` | reads, calls |
-//! | Inline statements with cached plans; group commit | `store/driver/sqlite/` | reads, writes |
+//! | Inline statements with cached plans; group commit | `crates/store/src/driver/sqlite/` | reads, writes |
 //! | Concurrent changes share a transaction of a few statements | `actors/central/recordsets/batch.rs`, `actors/central/writer/` | recordset writes |
 //! | New zones are created and published in batches, with time-ordered ids | `actors/central/zones/create_batch.rs`, `actors/worker/publish/` | zone creation |
-//! | The publish throttle; lists of zones; one statement for many keys | `actors/worker/publish/throttle.rs`, `sync/gather.rs`, `store/merged.rs` | writes in a cluster |
+//! | The publish throttle; lists of zones; one statement for many keys | `actors/worker/publish/throttle.rs`, `crates/runtime/src/sync/gather.rs`, `crates/store/src/merged.rs` | writes in a cluster |
 //! | Reads by id share a statement and a connection | `actors/central/batched_reads.rs` | reads on PostgreSQL |
-//! | Lists are forced onto an index, and statistics follow table growth | `store/repo/list/`, `store/driver/postgres/` | pages |
+//! | Lists are forced onto an index, and statistics follow table growth | `crates/store/src/repo/list/`, `crates/store/src/driver/postgres/` | pages |
 //! | AXFR messages are cached, and only changed parts repacked | `dns/xfr/axfr_cache.rs` | transfers |
 //! | SOA queries share one database read | `dns/server/pending.rs` | SOA queries |
 //! | UDP datagrams are received and sent in batches, by threads that block in their sockets | `dns/server/datagrams.rs`, `dns/server/threads.rs` | queries |
-//! | Indexes are built after the last row | `store/bulk.rs` | migration |
+//! | Indexes are built after the last row | `crates/store/src/bulk.rs` | migration |
 //! | Raft proposals are batched and pipelined | `raft/src/cluster/batch/` | locks |
 #![allow(
     clippy::unwrap_used,

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use ordain::clock::Clock;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::ids::{PoolId, RecordsetId, ZoneId};
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::{Recordset, Source};
-use ordain::domain::zone::status::{Action, Progress, Status};
-use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
-use ordain::store::repo::{recordsets, versions, zones};
-use ordain::store::{Store, StoreError};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, RecordsetId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::{Recordset, Source};
+use ordain_domain::zone::status::{Action, Progress, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::{recordsets, versions, zones};
+use ordain_store::{Store, StoreError};
 
 const BATCH: usize = 5000;
 

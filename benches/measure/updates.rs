@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -5,16 +5,16 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
-use ordain::dns::authority::{Authority, TransportProtocol, Outcome, Peer};
-use ordain::dns::authority::zone_table::ZoneTable;
-use ordain::dns::wire::Request;
-use ordain::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::ids::{PoolId, ZoneId};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile;
+use ordain::internal::dns::authority::zone_table::ZoneTable;
+use ordain::internal::dns::authority::{Authority, Outcome, Peer, TransportProtocol};
+use ordain::internal::dns::wire::Request;
+use ordain::internal::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
 
 static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| {
     let file = zonefile::parse(include_str!("../seeds/zone_file/example.zone"), None).expect("a zone file");

@@ -2,10 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::hostname;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::rdata::Soa;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::hostname;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::Soa;
 
 fn check(name: &Name) {
     let again = Name::parse(name.as_str()).expect("a printed name parses");
@@ -29,7 +29,13 @@ fuzz_target!(|octets: &[u8]| {
     if let Ok(name) = Name::parse(text) {
         check(&name);
     }
-    for read in [hostname::parse_domain, hostname::parse_host, hostname::parse_international, hostname::parse_owner, hostname::parse_zone_name] {
+    for read in [
+        hostname::parse_domain,
+        hostname::parse_host,
+        hostname::parse_international,
+        hostname::parse_owner,
+        hostname::parse_zone_name,
+    ] {
         if let Ok(name) = read(text, "name") {
             check(&name);
         }

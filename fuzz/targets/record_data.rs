@@ -2,10 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::dns::rdata::RData;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::zonefile::{read_stored, to_stored, to_text};
-use ordain::domain::zone::record_rules::check_record;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::{read_stored, to_stored, to_text};
+use ordain_domain::zone::record_rules::check_record;
 
 fn check(kind: RecordType, data: &RData) {
     let wire = data.to_wire();

@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
-use ordain::actors::worker::backends::rndc::{Key, fuzzing, included_files, key_from_text};
+use ordain::internal::actors::worker::backends::rndc::{Key, fuzzing, included_files, key_from_text};
 
 static KEY: LazyLock<Key> = LazyLock::new(|| fuzzing::key().expect("a key"));
 

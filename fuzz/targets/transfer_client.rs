@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use ordain::dns::client::{TransferLimits, fuzzing};
-use ordain::domain::dns::name::Name;
+use ordain::internal::dns::client::{TransferLimits, fuzzing};
+use ordain_domain::dns::name::Name;
 
 fuzz_target!(|octets: &[u8]| {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");

@@ -2,4 +2,4 @@
 //! that it stores read back as they were sent.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|octets: &[u8]| ordain::dns::fuzz_update(octets));
+libfuzzer_sys::fuzz_target!(|octets: &[u8]| ordain::internal::dns::fuzz_update(octets));

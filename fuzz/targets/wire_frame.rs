@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use ordain::actors::describe_messages;
-use ordain::transport::{Cx, Message, Parcel, Payload, Visit, Want, frame};
+use ordain::internal::actors::describe_messages;
+use ordain::internal::transport::{Parcel, Payload, Visit, Want, frame};
+use ordain::transport::{Cx, Message};
 
 /// Decodes a body as each message type and as its reply.
 struct Bodies<'a> {

@@ -5,11 +5,13 @@
 use std::sync::atomic::AtomicBool;
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::import::{Apex, Import, Rules};
-use ordain::domain::dns::zonefile::{ZoneFile, decode, parse, read_stored, to_zone_file, write_header, write_record};
-use ordain::domain::tenancy::quota::Quotas;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::import::{Apex, Import, Rules};
+use ordain_domain::dns::zonefile::{
+    ZoneFile, decode, parse, read_stored, to_zone_file, write_header, write_record,
+};
+use ordain_domain::tenancy::quota::Quotas;
 
 fn written(file: &ZoneFile) -> String {
     let mut text = String::new();
@@ -34,7 +36,8 @@ fn import(text: &str, given: Option<&Name>) {
         assert!(set.name.is_within(apex.name()));
         for record in &set.records {
             let line = format!("{} 1 {} {}", set.name, set.kind, to_zone_file(set.kind, record));
-            let exported = parse(&line, Some(&Name::root())).unwrap_or_else(|error| panic!("{error}\n{line}"));
+            let exported =
+                parse(&line, Some(&Name::root())).unwrap_or_else(|error| panic!("{error}\n{line}"));
             assert_eq!(exported.records[0].data, read_stored(set.kind, record).expect("a row can be read"));
         }
     }

@@ -12,6 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ordain_domain::ids::InstanceId;
+use ordain_domain::service::instances::capabilities::Capabilities;
+use ordain_domain::service::instances::conditions::DEPLOYMENT;
+use ordain_domain::service::instances::status::Health;
+use ordain_runtime::health::Condition;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -19,11 +24,6 @@ use super::api::api::{Api, Describe};
 use super::central::api::Central;
 use super::central::api::services::Heartbeat as Beat;
 use super::reconcile::{Cadence, Reconcile, Reconciler};
-use crate::domain::ids::InstanceId;
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::conditions::DEPLOYMENT;
-use crate::domain::service::instances::status::Health;
-use crate::health::Condition;
 use crate::transport::{Cx, Fault, RetryPolicy, ServiceRef};
 
 /// Timeout for fetching the API actor's statistics.

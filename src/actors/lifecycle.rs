@@ -10,20 +10,19 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::transport::{Drained, Serving};
-
 use super::reconcile::Reconciler;
+use crate::transport::{Drained, Serving};
 
 /// The components of a process, in reverse shutdown order.
 #[derive(Debug, Default)]
-pub struct Lifecycle {
+pub(crate) struct Lifecycle {
     stop: CancellationToken,
     parts: Vec<(Tier, &'static str, Part)>,
 }
 
 /// Shutdown order: higher tiers call lower ones and stop first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Tier {
+pub(crate) enum Tier {
     /// Infrastructure that all services depend on.
     Ground,
     /// Called by all services.
@@ -49,34 +48,35 @@ enum Part {
 
 /// The shutdown result of one component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ended {
+pub(crate) struct Ended {
     pub part: &'static str,
     /// False if it was aborted at its deadline.
     pub complete: bool,
 }
 
 impl Lifecycle {
-    #[must_use]
-    pub fn new() -> Self {
-        Self::default()
-    }
-
     /// Cancelled when a drain starts, for things that should end first, such as group memberships.
     #[must_use]
-    pub const fn draining(&self) -> &CancellationToken {
+    pub(crate) const fn draining(&self) -> &CancellationToken {
         &self.stop
     }
 
-    pub fn serve(&mut self, tier: Tier, part: &'static str, serving: Serving) {
+    pub(crate) fn serve(&mut self, tier: Tier, part: &'static str, serving: Serving) {
         self.add(tier, part, Part::Serving(serving));
     }
 
-    pub fn reconcile(&mut self, tier: Tier, reconciler: Reconciler) {
+    pub(crate) fn reconcile(&mut self, tier: Tier, reconciler: Reconciler) {
         self.add(tier, reconciler.name(), Part::Reconciler(reconciler));
     }
 
     /// Adds a task that exits soon after `stop` is cancelled.
-    pub fn task(&mut self, tier: Tier, part: &'static str, stop: CancellationToken, task: JoinHandle<()>) {
+    pub(crate) fn task(
+        &mut self,
+        tier: Tier,
+        part: &'static str,
+        stop: CancellationToken,
+        task: JoinHandle<()>,
+    ) {
         self.add(tier, part, Part::Task { stop, task });
     }
 
@@ -99,7 +99,7 @@ impl Lifecycle {
     }
 
     /// Stops all components within `budget`.
-    pub async fn drain(mut self, budget: Duration) -> Vec<Ended> {
+    pub(crate) async fn drain(mut self, budget: Duration) -> Vec<Ended> {
         self.stop.cancel();
         let deadline = Instant::now() + budget;
         let mut ended = Vec::with_capacity(self.parts.len());
@@ -156,7 +156,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn drain_stops_callers_first_and_shares_the_budget() {
         let order = Arc::new(Mutex::new(Vec::new()));
-        let mut lifecycle = Lifecycle::new();
+        let mut lifecycle = Lifecycle::default();
         let parts = [
             (Tier::Api, "api", 29),
             (Tier::Central, "central", 12),

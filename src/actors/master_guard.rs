@@ -8,10 +8,11 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::config::{CoordinatorKind, DatabaseUrl, Network, Settings, TransportKind};
+use ordain_config::{CoordinatorKind, DatabaseUrl, Network, Settings, TransportKind};
+use ordain_domain::pool::Pool;
+use ordain_store::driver::PostgresDriver;
+
 use crate::dns::client::server_addresses::{self, ServerAddresses};
-use crate::domain::pool::Pool;
-use crate::store::driver::PostgresDriver;
 
 pub(crate) const ALLOW_MASTERS: &str = "worker.xfr.allow_masters";
 /// As a value of `allow_masters`, this means the same as leaving it out.
@@ -19,7 +20,7 @@ pub(crate) const OUTSIDE_MASTERS: [&str; 2] = ["0.0.0.0/0", "::/0"];
 
 /// Finds the deployment's own addresses, for a [`MasterRule`].
 #[derive(Debug)]
-pub(crate) struct MasterGuard {
+pub struct MasterGuard {
     listed: Option<Vec<Network>>,
     has_open_defaults: bool,
     /// The hosts of the database, the broker and the coordinator.
@@ -31,14 +32,14 @@ pub(crate) struct MasterGuard {
 
 /// Which masters are allowed at this moment.
 #[derive(Debug)]
-pub(crate) struct MasterRule {
+pub struct MasterRule {
     listed: Option<Vec<Network>>,
     /// `None` if no address counts as internal.
     own: Option<BTreeSet<IpAddr>>,
 }
 
 impl MasterGuard {
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub fn new(settings: &Settings) -> Self {
         let listed = settings.worker.xfr.allow_masters.clone();
         let mut blocks = match &listed {
             Some(_) => vec!["…"],
@@ -67,11 +68,11 @@ impl MasterGuard {
         !self.has_open_defaults
     }
 
-    pub(crate) fn remedy(&self) -> &str {
+    pub fn remedy(&self) -> &str {
         &self.remedy
     }
 
-    pub(crate) async fn rule(&self, pools: &[Pool]) -> MasterRule {
+    pub async fn rule(&self, pools: &[Pool]) -> MasterRule {
         let listed = self.listed.clone();
         if self.has_open_defaults {
             return MasterRule { listed, own: None };
@@ -93,7 +94,7 @@ impl MasterRule {
     }
 
     /// True if a zone whose masters have these addresses cannot be refreshed. Without any, that is unknown.
-    pub(crate) fn refuses_all(&self, addresses: &[IpAddr]) -> bool {
+    pub fn refuses_all(&self, addresses: &[IpAddr]) -> bool {
         !addresses.is_empty() && !addresses.iter().any(|address| self.allows(*address))
     }
 }

@@ -51,17 +51,14 @@
 //!
 //! Invariants: a service depends on another only through its `api` module.
 
-pub mod api;
+pub(crate) mod api;
 pub mod central;
-#[doc(hidden)]
-pub mod heartbeat;
-#[doc(hidden)]
-pub mod lifecycle;
+pub(crate) mod heartbeat;
+pub(crate) mod lifecycle;
 pub(crate) mod master_guard;
-pub mod mdns;
-pub mod producer;
-#[doc(hidden)]
-pub mod reconcile;
+pub(crate) mod mdns;
+pub(crate) mod producer;
+pub(crate) mod reconcile;
 pub mod sink;
 mod tables;
 pub mod worker;

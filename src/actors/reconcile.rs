@@ -18,7 +18,7 @@
 //! 1. Add the message that does the work to central or the worker, as `src/actors/mod.rs` describes.
 //! 2. Write the pass that sends it for the owned shards, like those in `src/actors/producer/tasks.rs`.
 //! 3. Add a row to `TASKS` in `src/actors/producer/table.rs`, with the switch of an existing task. Name the new task in
-//!    the description of `enabled_tasks` in `src/config/producer/mod.rs`, where its own settings go too.
+//!    the description of `enabled_tasks` in `crates/config/src/producer/mod.rs`, where its own settings go too.
 //! 4. Run the tests with `ORDAIN_BLESS=1` to update `docs/reference/configuration.md`.
 //! 5. If it polls every few seconds, add it to `idle_until` in `src/testing/idle/mod.rs`, or tests that skip days become
 //!    slow.
@@ -29,6 +29,9 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use ordain_domain::rng;
+use ordain_runtime::health::Complaint;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
@@ -37,9 +40,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use crate::domain::rng;
-use crate::health::Complaint;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// A task that moves the actual state towards the desired state.

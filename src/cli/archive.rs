@@ -10,9 +10,9 @@ use std::io::ErrorKind;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
-use ordain::clock::Clock;
-use ordain::config::Settings;
-use ordain::deployment::read_pools;
+use ordain::internal::deployment::read_pools;
+use ordain_config::Settings;
+use ordain_runtime::clock::Clock;
 use rusqlite::{Connection, OpenFlags, params};
 use toml::{Table, Value};
 

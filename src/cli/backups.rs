@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use ordain::config::designate::Needs;
-use ordain::deployment::backups::{self, KeyChoice, RestoreOptions};
-use ordain::deployment::open_store;
-use ordain::domain::auth::static_token::TokenHash;
-use ordain::domain::suggestion::suggest;
+use ordain::internal::deployment::backups::{self, KeyChoice, RestoreOptions};
+use ordain::internal::deployment::open_store;
+use ordain_config::designate::Needs;
+use ordain_domain::auth::static_token::TokenHash;
+use ordain_domain::suggestion::suggest;
 
 use super::stop::Signals;
 use super::{Configured, archive, database_name};

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use ordain::config::CoordinatorKind;
-use ordain::config::designate::Needs;
 use ordain::deployment::ServiceName;
-use ordain::deployment::operator::{GroupLine, Operation, OperationOutcome, Operator, Overview};
+use ordain::internal::deployment::operator::{GroupLine, Operation, OperationOutcome, Operator, Overview};
+use ordain_config::CoordinatorKind;
+use ordain_config::designate::Needs;
 use serde::{Deserialize, Serialize};
 
 use super::Configured;

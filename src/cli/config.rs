@@ -2,10 +2,11 @@
 
 use clap::Subcommand;
 use ordain::actors::sink::Handlers;
-use ordain::config::Settings;
-use ordain::config::designate::Needs;
-use ordain::deployment::former_defaults::{self, Checked};
-use ordain::deployment::{ServiceName, SinkOptions, check_certificate, check_files, doctor};
+use ordain::deployment::{ServiceName, SinkOptions};
+use ordain::internal::deployment::former_defaults::{self, Checked};
+use ordain::internal::deployment::{check_certificate, check_files, doctor};
+use ordain_config::Settings;
+use ordain_config::designate::Needs;
 
 use super::serve::service_name;
 use super::{Configured, InvalidConfigFile, default_files};

@@ -11,11 +11,11 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
-use ordain::config::designate::{Files, Input, Loaded, Needs};
-use ordain::config::load::{ConfigError, Sources};
-use ordain::config::{DatabaseUrl, Settings, ValidationError};
 use ordain::deployment::ServiceName;
-use ordain::store::Store;
+use ordain_config::designate::{Files, Input, Loaded, Needs};
+use ordain_config::load::{ConfigError, Sources};
+use ordain_config::{DatabaseUrl, Settings, ValidationError};
+use ordain_store::Store;
 
 use super::{default_files, unit_files};
 

@@ -5,8 +5,8 @@
 use std::fmt::Display;
 use std::io::{self, Write as _};
 
-use ordain::config::{DatabaseUrl, PostgresUrl};
-use ordain::store::Store;
+use ordain_config::{DatabaseUrl, PostgresUrl};
+use ordain_store::Store;
 
 /// The URL, with the absolute path of a SQLite file.
 pub(super) fn of(url: &DatabaseUrl) -> String {

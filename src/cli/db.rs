@@ -3,16 +3,17 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use ordain::config::Settings;
-use ordain::config::designate::Needs;
-use ordain::deployment::backups::{accept_empty, export_copy};
-use ordain::deployment::{ServiceName, open_store};
-use ordain::migration::to_postgres;
-use ordain::store::Store;
-use ordain::store::repo::admin::secrets::{self, Forgetting};
+use ordain::deployment::ServiceName;
+use ordain::internal::deployment::backups::{accept_empty, export_copy};
+use ordain::internal::deployment::open_store;
+use ordain_config::Settings;
+use ordain_config::designate::Needs;
+use ordain_store::Store;
+use ordain_store::repo::admin::secrets::{self, Forgetting};
 
 use super::db_backup::Backup;
 use super::{Configured, backups, state_folder};
+use crate::cli::migration::to_postgres;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Db {

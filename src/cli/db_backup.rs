@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
-use ordain::clock::Clock;
-use ordain::config::DatabaseUrl;
-use ordain::deployment::backups::record_backup;
-use ordain::store::backup_sqlite_with;
+use ordain::internal::deployment::backups::record_backup;
+use ordain_config::DatabaseUrl;
+use ordain_runtime::clock::Clock;
+use ordain_store::backup_sqlite_with;
 
 use super::Configured;
 use super::archive::{Archive, open, open_checked};

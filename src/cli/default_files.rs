@@ -5,7 +5,7 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use ordain::config::load::ConfigError;
+use ordain_config::load::ConfigError;
 
 /// The file of `ordain.service`.
 const PACKAGE_FILE: &str = "/etc/ordain/ordain.toml";

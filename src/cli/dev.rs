@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 use ordain::actors::sink::Handlers;
-use ordain::config::designate::Needs;
-use ordain::config::load::Sources;
-use ordain::config::{Settings, listen_address};
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOptions};
+use ordain_config::designate::Needs;
+use ordain_config::load::Sources;
+use ordain_config::{Settings, listen_address};
 
 use super::ephemeral::Ephemeral;
 use super::serve::run_until_stopped;

@@ -3,7 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use ordain::deployment::{ServiceName, doctor};
+use ordain::deployment::ServiceName;
+use ordain::internal::deployment::doctor;
 
 use super::Configured;
 use super::serve::service_name;

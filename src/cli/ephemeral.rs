@@ -12,11 +12,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use ordain::config::load::Sources;
-use ordain::config::{AuthStrategy, Settings};
-use ordain::deployment::ephemeral::EphemeralServer;
-use ordain::deployment::{Services, open_store};
-use ordain::domain::auth::static_token::SecretToken;
+use ordain::deployment::Services;
+use ordain::internal::deployment::ephemeral::EphemeralServer;
+use ordain::internal::deployment::open_store;
+use ordain_config::load::Sources;
+use ordain_config::{AuthStrategy, Settings};
+use ordain_domain::auth::static_token::SecretToken;
 use serde_json::json;
 
 use super::client::zone_files::seed;

@@ -2,9 +2,9 @@
 //!
 //! Invariant: neither a file nor a schema is created. A database that does not exist yet reads as an empty one.
 
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::open_store;
-use ordain::store::Store;
+use ordain::internal::deployment::open_store;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_store::Store;
 
 use super::default_files::may_exist;
 

@@ -10,8 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use ordain::config::Settings;
-use ordain::telemetry::{self, Logging};
+use ordain_config::Settings;
+use ordain_runtime::telemetry::{self, Logging};
 
 use super::lossy_log::{LastLines, LossyLog};
 

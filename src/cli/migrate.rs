@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::migration::{self, Finding, Observer, Options, SourceUrl, Summary};
+use ordain_domain::dns::host_port::HostPort;
 
 use super::Configured;
+use crate::cli::migration::{self, Finding, Observer, Options, SourceUrl, Summary};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrateCommand {

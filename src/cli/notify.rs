@@ -1,6 +1,6 @@
 //! Reports the process's state to systemd. Does nothing unless `NOTIFY_SOCKET` is set.
 
-use ordain::health::Health;
+use ordain_runtime::health::Health;
 use sd_notify::NotifyState;
 
 /// Names the conditions that start-up is waiting for.

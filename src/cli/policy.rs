@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use ordain::config::designate::Needs;
-use ordain::deployment::policy::{load_with_origins, warnings};
-use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
-use ordain::domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
-use ordain::domain::ids::ProjectId;
-use ordain::remote::policy::PolicyEnforcer;
+use ordain::internal::deployment::policy::{load_with_origins, warnings};
+use ordain_config::designate::Needs;
+use ordain_domain::auth::identity::{CallerFlags, Identity, TokenScope};
+use ordain_domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
+use ordain_domain::ids::ProjectId;
+use ordain_remote::policy::PolicyEnforcer;
 
 use super::Configured;
 

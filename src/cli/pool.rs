@@ -7,22 +7,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use ordain::actors::central::pools::apply::{self, Change, Notices, Options};
-use ordain::actors::central::pools::summary::Before;
-use ordain::actors::central::pools::{catalog, recheck};
-use ordain::clock::Clock;
-use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
-use ordain::config::files::pool_text;
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::verify::Verifier;
-use ordain::deployment::{
-    Dependencies, StartError, open_store, read_pools, record_pool_file, singleton, stored_pools,
-};
-use ordain::domain::ids::PoolId;
-use ordain::domain::pool::Pool;
-use ordain::domain::suggestion::suggest;
-use ordain::store::Store;
-use ordain::store::repo;
+use ordain::deployment::{Dependencies, StartError};
+use ordain::internal::actors::central::pools::apply::{self, Change, Notices, Options};
+use ordain::internal::actors::central::pools::summary::Before;
+use ordain::internal::actors::central::pools::{catalog, recheck};
+use ordain::internal::deployment::verify::Verifier;
+use ordain::internal::deployment::{open_store, read_pools, record_pool_file, singleton, stored_pools};
+use ordain_config::files::pool_file::{CatalogSpec, PoolSpec};
+use ordain_config::files::pool_text;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::Pool;
+use ordain_domain::suggestion::suggest;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
+use ordain_store::repo;
 
 use super::Configured;
 

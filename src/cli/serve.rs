@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use ordain::actors::sink::Handlers;
-use ordain::config::{Settings, TransportKind};
-use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOptions, check_files};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOptions};
+use ordain::internal::deployment::check_files;
+use ordain_config::{Settings, TransportKind};
 
 use super::designate::LogOptions;
 use super::stop::{SignalAction, Signals};

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use ordain::actors::api::api::{Api, Readmit, Traffic, Withdraw};
-use ordain::clock::Clock;
-use ordain::config::TransportKind;
-use ordain::config::designate::Needs;
-use ordain::domain::ids::InstanceId;
-use ordain::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use ordain::domain::service::instances::status::ServiceStatus;
-use ordain::store::repo::admin::statuses;
-use ordain::transport::{Amqp, Cx, Message, ServiceRef};
+use ordain::internal::actors::api::{Api, Readmit, Traffic, Withdraw};
+use ordain::internal::transport::Amqp;
+use ordain::transport::{Cx, Message, ServiceRef};
+use ordain_config::TransportKind;
+use ordain_config::designate::Needs;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::ServiceStatus;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::statuses;
 
 use super::Configured;
 

@@ -9,16 +9,19 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use ordain::actors::sink::api::{Effect, Report};
-use ordain::actors::sink::{Handlers, Planner, SinkService};
-use ordain::clock::Clock;
-use ordain::config::designate::Needs;
-use ordain::config::{DatabaseUrl, Settings, TransportKind};
-use ordain::deployment::{ServiceName, SinkOptions, start_local_central};
-use ordain::domain::dns::hostname::parse_domain;
-use ordain::domain::dns::name::Name;
-use ordain::domain::sink::Record;
-use ordain::transport::{Amqp, Cx, ServiceRef};
+use ordain::actors::sink::Handlers;
+use ordain::deployment::{ServiceName, SinkOptions};
+use ordain::internal::actors::sink::api::{Effect, Report};
+use ordain::internal::actors::sink::{Planner, SinkService};
+use ordain::internal::deployment::start_local_central;
+use ordain::internal::transport::Amqp;
+use ordain::transport::{Cx, ServiceRef};
+use ordain_config::designate::Needs;
+use ordain_config::{DatabaseUrl, Settings, TransportKind};
+use ordain_domain::dns::hostname::parse_domain;
+use ordain_domain::dns::name::Name;
+use ordain_domain::sink::Record;
+use ordain_runtime::clock::Clock;
 
 use super::Configured;
 

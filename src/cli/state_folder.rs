@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordain::config::{DatabaseUrl, Settings};
+use ordain_config::{DatabaseUrl, Settings};
 
 /// The `StateDirectory` of the packaged units.
 const PACKAGED: &str = "/var/lib/ordain";

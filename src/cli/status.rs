@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use ordain::config::designate::Needs;
-use ordain::deployment::status::{self, Status};
+use ordain::internal::deployment::status::{self, Status};
+use ordain_config::designate::Needs;
 
 use super::Configured;
 use super::client::status::OverApi;

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::service::guards::database::{Mismatch, ProcessDatabase, Timeline};
+use ordain_domain::service::guards::standing::ComparisonResult;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::{deployment, statuses};
+use ordain_store::repo::identity;
+use ordain_store::{Store, StoreError};
+
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetTimeline};
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, Settings};
-use crate::domain::service::guards::database::{Mismatch, ProcessDatabase, Timeline};
-use crate::domain::service::guards::standing::ComparisonResult;
-use crate::store::repo::admin::{deployment, statuses};
-use crate::store::repo::identity;
-use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, FaultCode, ServiceRef, Transport};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);

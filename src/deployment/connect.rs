@@ -12,17 +12,17 @@ use std::sync::Arc;
 
 use coordinator::{Coordinator, Index, Replica, Solo, Token};
 use futures::future::BoxFuture;
+use ordain_config::{CoordinatorKind, DatabaseUrl, Settings, TransportKind};
+use ordain_domain::service::instances::conditions;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Health;
+use ordain_runtime::telemetry::metrics::Metrics;
+use ordain_store::driver::postgres_url;
+use ordain_store::{Connections, Store, Vault};
 
 use super::StartError;
 use super::cluster::Cluster;
 use super::peers::Peers;
-use crate::clock::Clock;
-use crate::config::{CoordinatorKind, DatabaseUrl, Settings, TransportKind};
-use crate::domain::service::instances::conditions;
-use crate::health::Health;
-use crate::store::driver::postgres_url;
-use crate::store::{Connections, Store, Vault};
-use crate::telemetry::metrics::Metrics;
 use crate::transport::{Amqp, InProcess, Mixed, SchemaCeilings, Transport};
 
 /// File in which a solo coordinator persists its fencing token counter.

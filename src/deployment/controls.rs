@@ -11,6 +11,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain_config::Settings;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::publishing::Publishing;
+use ordain_runtime::clock::{Clock, Shift};
+use ordain_store::repo::{dnssec, zones};
+use ordain_store::snapshot::Snapshot;
+use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -19,14 +26,7 @@ use crate::actors::mdns::Follower;
 use crate::actors::producer::table::DNSSEC;
 use crate::actors::reconcile::TaskWatch;
 use crate::actors::worker::PublishingSwitch;
-use crate::clock::{Clock, Shift};
-use crate::config::Settings;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::publishing::Publishing;
 use crate::http::Interceptor;
-use crate::store::repo::{dnssec, zones};
-use crate::store::snapshot::Snapshot;
-use crate::store::{Store, StoreError};
 
 const TASKS_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a skip waits for name servers, which the test may have made slow or silent.
@@ -75,7 +75,7 @@ impl Controls {
         Self {
             interceptor: Interceptor::default(),
             publishing: PublishingSwitch::default(),
-            shift: Shift::new(),
+            shift: Shift::default(),
             heartbeats: Tasks::default(),
             tasks: Tasks::default(),
             name_servers: Arc::default(),

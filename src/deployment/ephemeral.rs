@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use futures::future::LocalBoxFuture;
+use ordain_config::Settings;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
 
 use super::controls::{Controls, await_free_ports, keep_ports};
 use super::{Dependencies, Deployment, Services, StartError, open_store};
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::http::control::{self, Command, Commands};
-use crate::store::Store;
 
 /// A deployment with controls.
 #[derive(Debug)]

@@ -5,15 +5,15 @@
 use std::io;
 use std::net::SocketAddr;
 
+use ordain_config::files::policy_file::PolicyFileError;
+use ordain_config::files::pool_file::PoolFileError;
+use ordain_domain::auth::policy::PolicyError;
+use ordain_remote::http::TrustError;
+use ordain_store::StoreError;
 use thiserror::Error;
 
 use crate::actors::central::pools::apply::PoolUpdateError;
-use crate::config::files::policy_file::PolicyFileError;
-use crate::config::files::pool_file::PoolFileError;
 use crate::dns::server::BindError;
-use crate::domain::auth::policy::PolicyError;
-use crate::remote::http::TrustError;
-use crate::store::StoreError;
 use crate::transport::amqp::AmqpError;
 use crate::transport::{Fault, NoSystem};
 

@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use ipnet::IpNet;
+use ordain_config::{AuthStrategy, DatabaseUrl, Network, Settings, TransportKind};
+use ordain_domain::pool::Pool;
+use ordain_store::Store;
+use ordain_store::repo::admin::tsig_keys;
+use ordain_store::repo::{pools, refreshes};
 
 use super::{ServiceName, StartError, connect};
 use crate::actors::master_guard::{ALLOW_MASTERS, MasterGuard, OUTSIDE_MASTERS};
 use crate::actors::mdns::PoolRule;
-use crate::config::{AuthStrategy, DatabaseUrl, Network, Settings, TransportKind};
 use crate::dns::client::server_addresses::ServerAddresses;
-use crate::domain::pool::Pool;
-use crate::store::Store;
-use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{pools, refreshes};
 
 /// The schemas of the releases with open defaults.
 const OPEN_SCHEMAS: RangeInclusive<u32> = 11..=35;

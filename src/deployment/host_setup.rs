@@ -5,18 +5,18 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
+use ordain_config::Settings;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
+use ordain_store::driver::postgres_url;
+use ordain_store::key_check::{self, Role};
+use ordain_store::repo::admin::deployment;
+use ordain_store::rights::ServerVersion;
 
 use super::comparison::own_user;
 use super::services::raft_refusals::refusal;
 use super::{cluster, doctor, open_store, pool_history, pools, status, stored_pools};
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::store::Store;
-use crate::store::driver::postgres_url;
-use crate::store::key_check::{self, Role};
-use crate::store::repo::admin::deployment;
-use crate::store::rights::ServerVersion;
 
 /// The file of certificates against which a PostgreSQL URL verifies its server.
 #[must_use]

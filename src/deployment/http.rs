@@ -3,20 +3,21 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ordain_config::{AuthStrategy, Settings};
+use ordain_remote::neutron::Neutron;
+use ordain_remote::oidc::Provider;
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::listen::bind_http;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::config::{AuthStrategy, Settings};
 use crate::dns::server::certificate::Certificate;
-use crate::health::Condition;
 use crate::http::{
     Api, ApiDependencies, ApiServer, Authentication, HealthCheck, HealthServer, RevocationWatch,
 };
-use crate::remote::neutron::Neutron;
-use crate::remote::oidc::Provider;
-use crate::sync::listen::bind_http;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, TransportExt as _};
 
 impl RevocationWatch {

@@ -1,9 +1,10 @@
 //! Asks central for the instances of a service, for a process that has no database.
 
+use ordain_domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::ServiceStatus;
+
 use crate::actors::central::api::Central;
 use crate::actors::central::api::services::FindServiceStatuses;
-use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::instances::status::ServiceStatus;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 const MAX_INSTANCES: u64 = 1000;

@@ -8,46 +8,38 @@
 //! - There is no global state, so one process can run several deployments.
 //! - A service is stopped after its callers.
 
-#[doc(hidden)]
-pub mod backups;
-pub mod cluster;
+pub(crate) mod backups;
+pub(crate) mod cluster;
 mod comparison;
-mod connect;
+pub(crate) mod connect;
 pub(crate) mod controls;
-#[doc(hidden)]
-pub mod doctor;
-#[doc(hidden)]
-pub mod ephemeral;
+pub(crate) mod doctor;
+pub(crate) mod ephemeral;
 mod error;
-#[doc(hidden)]
-pub mod former_defaults;
-#[doc(hidden)]
-pub mod host_setup;
+pub(crate) mod former_defaults;
+pub(crate) mod host_setup;
 mod http;
 mod instances;
 mod native_pool;
 mod notifications;
-pub mod operator;
+pub(crate) mod operator;
 mod original;
 mod peers;
-pub mod policy;
-mod pool_history;
-mod pools;
+pub(crate) mod policy;
+pub(crate) mod pool_history;
+pub(crate) mod pools;
 mod raft_findings;
 mod served_database;
 mod service_list;
-mod services;
-pub mod singleton;
+pub(crate) mod services;
+pub(crate) mod singleton;
 mod stale_sessions;
 mod startup_retry;
-#[doc(hidden)]
-pub mod status;
-#[doc(hidden)]
-pub mod stored_pools;
+pub(crate) mod status;
+pub(crate) mod stored_pools;
 mod telemetry;
 mod token_floor;
-#[doc(hidden)]
-pub mod verify;
+pub(crate) mod verify;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,33 +47,28 @@ use std::time::Duration;
 
 use coordinator::Coordinator;
 use futures::future::BoxFuture;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_config::{AuthStrategy, DatabaseUrl, Settings};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Health;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+use ordain_store::Store;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
-pub use self::connect::open_store;
+pub(crate) use self::connect::open_store;
 pub use self::error::StartError;
 use self::peers::Peers;
-#[doc(hidden)]
-pub use self::pool_history::record_pool_file;
-pub use self::pools::{read as read_pools, read_with as read_pools_with};
+pub use self::pools::read_with as read_pools_with;
 pub use self::service_list::{ServiceName, Services};
 use self::services::Assembly;
-#[doc(hidden)]
-pub use self::services::central::start_local_central;
-pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::files::pool_file::PoolSpec;
-use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::health::Health;
 use crate::http::Api;
-use crate::store::Store;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Transport;
 
 /// How long [`Deployment::launch_with`] waits for readiness before it opens the API listener anyway.
@@ -152,7 +139,7 @@ impl Deployment {
     /// Like [`Self::launch_with`], for a process that shares the transport of its `dependencies` with others, as it
     /// would a broker.
     #[cfg(feature = "testing")]
-    pub(crate) async fn launch_among_peers(
+    pub async fn launch_among_peers(
         config: Settings,
         services: &Services,
         dependencies: Dependencies,
@@ -332,6 +319,7 @@ impl Deployment {
 ///
 /// # Errors
 /// The first error found.
+#[doc(hidden)]
 pub fn check_files(config: &Settings) -> Result<(), StartError> {
     check_files_with(config, &Backends::standard(Clock::system()))
 }
@@ -349,6 +337,7 @@ fn check_files_with(config: &Settings, backends: &Backends) -> Result<(), StartE
 ///
 /// # Errors
 /// See [`check_files`].
+#[doc(hidden)]
 pub fn file_warnings(config: &Settings) -> Result<Vec<String>, StartError> {
     let mut warnings = policy::warnings(config)?;
     let specs = pools::specs(config, &Backends::standard(Clock::system()))?.unwrap_or_default();

@@ -6,14 +6,14 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use crate::config::Settings;
-use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::Pool;
-use crate::store::repo::pools;
-use crate::store::{Store, StoreError};
-use crate::sync::listen::is_missing;
+use ordain_config::Settings;
+use ordain_config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::Pool;
+use ordain_runtime::sync::listen::is_missing;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
 
 const POOL_NAME: &str = "default";
 /// NS record of the pool's zones, under a reserved TLD (RFC 6761).

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use ordain_config::{NotificationDriver, Settings};
+
 use crate::actors::producer::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
-use crate::config::{NotificationDriver, Settings};
 use crate::transport::amqp::{Destination, Notifier, QueueKind};
 
 /// Returns `None` for the `noop` driver. Does not connect yet.

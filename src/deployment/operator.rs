@@ -7,17 +7,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use coordinator::cluster::admin::operation::{
-    GroupLine, LockLine, MemberStatus, Operation, OperationOutcome, Status,
-};
+pub(crate) use coordinator::cluster::admin::operation::{MemberStatus, Operation, OperationOutcome, Status};
 use coordinator::cluster::net::Network;
 use coordinator::cluster::{Call, Identity, Link, LinkError, NodeId, OperateError, Peer, Request, Response};
+use ordain_config::{CoordinatorKind, Settings};
 use serde::Serialize;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::{StartError, cluster};
-use crate::config::{CoordinatorKind, Settings};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Long, because a membership change may have to wait for a new node to catch up.

@@ -12,17 +12,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Pool;
+use ordain_domain::service::guards::beacon::{self, Beacon, Own};
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::{catalogs, identity, pools, zones};
+use ordain_store::{Store, StoreError};
 use tokio::time::timeout;
 
 use super::Dependencies;
 use crate::actors::worker::backends::{Backends, ZoneSpec};
 use crate::dns::client::sight;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Pool;
-use crate::domain::service::guards::beacon::{self, Beacon, Own};
-use crate::store::repo::admin::deployment;
-use crate::store::repo::{catalogs, identity, pools, zones};
-use crate::store::{Store, StoreError};
 
 /// The number of queries for each address, and the timeout of each. An ordinary start uses `QUICK`, so that it is not
 /// delayed. `THOROUGH` is for a search that expects another deployment, and for a shown master that no pool lists.

@@ -5,11 +5,12 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ordain_config::Settings;
+use ordain_config::files::policy_file::{self, RuleLine};
+use ordain_domain::auth::policy::{Defaults, Policy, PolicyWarning};
+use ordain_domain::service::problems::setup;
+
 use super::StartError;
-use crate::config::Settings;
-use crate::config::files::policy_file::{self, RuleLine};
-use crate::domain::auth::policy::{Defaults, Policy, PolicyWarning};
-use crate::domain::service::problems::setup;
 
 /// The location at which a rule is defined.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,10 +117,11 @@ fn unreadable(path: &Path, source: io::Error) -> StartError {
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::PolicyConfig;
+    use ordain_domain::auth::identity::Identity;
+    use ordain_domain::auth::policy::{Rule, Target};
+
     use super::*;
-    use crate::config::PolicyConfig;
-    use crate::domain::auth::identity::Identity;
-    use crate::domain::auth::policy::{Rule, Target};
 
     fn with(folder: &Path, files: &[(&str, &str)]) -> Settings {
         let dir = folder.join("policy.d");
@@ -129,7 +131,9 @@ mod tests {
         }
         let file = Some(folder.join("policy.yaml"));
         let policy = PolicyConfig { file, dirs: vec![dir], ..Settings::default().policy };
-        Settings { policy, ..Settings::default() }
+        let mut settings = Settings::default();
+        settings.policy = policy;
+        settings
     }
 
     #[test]

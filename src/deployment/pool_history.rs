@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use ordain_config::Settings;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_config::files::pool_text::is_secret_option;
+use ordain_domain::pool::definition::Definition;
+use ordain_domain::service::problems::setup;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
+
 use crate::actors::central::pools::apply::{self, Change, Options, PoolUpdateError};
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::config::files::pool_file::PoolSpec;
-use crate::config::files::pool_text::is_secret_option;
-use crate::domain::pool::definition::Definition;
-use crate::domain::service::problems::setup;
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::deployment;
-use crate::store::repo::pools;
-use crate::store::{Store, StoreError};
 
 /// The digest that stands for a deleted pool.
 const DELETED: &str = "deleted";

@@ -9,20 +9,21 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use ordain_config::files::pool_file::{self, PoolFileError, PoolSpec};
+use ordain_config::{SchedulerFilter, Settings, ValidationError};
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::setup;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
+
 use super::{Dependencies, StartError, native_pool, pool_history, stored_pools};
 use crate::actors::central::add_missing_delegations;
 use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolUpdateError};
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
-use crate::config::{SchedulerFilter, Settings, ValidationError};
-use crate::domain::ids::PoolId;
-use crate::domain::pool;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::setup;
-use crate::store::repo::pools;
-use crate::store::{Store, StoreError};
 
 /// Bounds the retries when another process creates the same pool concurrently.
 const MAX_ATTEMPTS: usize = 5;

@@ -3,11 +3,11 @@
 //! Invariant: each remedy holds both for separate producers and for equal hosts. The suite `status` follows them.
 
 use coordinator::cluster::{Identity, Peer};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::suggestion::suggest;
 
 use super::operator::{MemberStatus, Overview};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
 
 const LEAVE_OTHER_CLUSTER: &str =
     "correct its [coordinator.raft] peers, stop it, empty its state_path and start it";

@@ -6,15 +6,15 @@
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::service::guards::identity::{self, DatabaseIdentity};
+use ordain_domain::service::problems::finding::Finding;
+use ordain_store::repo::admin::deployment;
+use ordain_store::{Store, StoreError};
 use tempfile::NamedTempFile;
 
 use super::comparison::own_user;
 use crate::actors::mdns::local_copy::Place;
-use crate::config::{DatabaseUrl, Settings};
-use crate::domain::service::guards::identity::{self, DatabaseIdentity};
-use crate::domain::service::problems::finding::Finding;
-use crate::store::repo::admin::deployment;
-use crate::store::{Store, StoreError};
 
 const FILE: &str = "database";
 

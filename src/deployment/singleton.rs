@@ -20,12 +20,11 @@ use std::time::Duration;
 
 use coordinator::cluster::Remote;
 use coordinator::{Client, CoordError, Coordinator, Lease, LockName, Terms};
-
+use ordain_config::{CoordinatorKind, Settings};
+use ordain_store::Store;
 use tokio::time::Instant;
 
 use super::{StartError, cluster};
-use crate::config::{CoordinatorKind, Settings};
-use crate::store::Store;
 
 /// Lock held during a schema migration.
 pub static SCHEMA: LockName = LockName::literal("schema");

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use ordain_domain::error_chain::format_chain;
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
+
 use super::StartError;
-use crate::domain::error_chain::format_chain;
-use crate::health::Condition;
-use crate::sync::backoff::{Backoff, jitter};
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
@@ -37,11 +38,11 @@ pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartErro
 mod tests {
     use std::cell::Cell;
 
+    use ordain_runtime::health::Health;
+    use ordain_store::StoreError;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::health::Health;
-    use crate::store::StoreError;
 
     fn unavailable() -> StartError {
         StoreError::Unavailable { reason: "connection refused".into() }.into()

@@ -4,13 +4,13 @@
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use ordain_config::files::pool_file::{PoolSpec, TargetSpec};
+use ordain_domain::pool::boolean;
+use ordain_domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM, NO_CA_FILE};
+use ordain_store::repo::admin::deployment;
+use ordain_store::{Store, StoreError};
 
 use crate::actors::worker::backends::rndc;
-use crate::config::files::pool_file::{PoolSpec, TargetSpec};
-use crate::domain::pool::boolean;
-use crate::domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM, NO_CA_FILE};
-use crate::store::repo::admin::deployment;
-use crate::store::{Store, StoreError};
 
 const END_OF_CERTIFICATE: &str = "-----END CERTIFICATE-----";
 const BEGINNING_OF_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
@@ -92,7 +92,7 @@ fn certificates_in(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::deployment::read_pools;
+    use crate::deployment::pools::read as read_pools;
 
     #[tokio::test]
     async fn files_become_options_and_only_a_secret_one_gets_a_key() {

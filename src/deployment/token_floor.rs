@@ -14,6 +14,9 @@ use std::time::Duration;
 use coordinator::command::Command;
 use coordinator::machine::State;
 use coordinator::{Replica, Token};
+use ordain_domain::service::problems::{fault_kinds, setup};
+use ordain_store::repo::fences;
+use ordain_store::{Store, StoreError};
 use tokio::time::{sleep, timeout};
 
 use super::{StartError, instances};
@@ -21,9 +24,6 @@ use crate::actors::central::api::Central;
 use crate::actors::central::api::leases::FindGreatestToken;
 use crate::actors::producer::api::Producer;
 use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
-use crate::domain::service::problems::{fault_kinds, setup};
-use crate::store::repo::fences;
-use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Service as _, ServiceRef};
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);

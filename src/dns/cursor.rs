@@ -3,7 +3,7 @@
 //! Invariants: every read is bounds-checked. Compression pointers must lead backwards, so reading a name terminates.
 //! Nothing here allocates, except by appending to the caller's buffer.
 
-use crate::domain::dns::name::MAX_WIRE;
+use ordain_domain::dns::name::MAX_WIRE;
 
 /// A position in a message.
 #[derive(Debug)]

@@ -15,14 +15,14 @@ use async_trait::async_trait;
 use hickory_proto::op::{Message, Metadata, OpCode, ResponseCode};
 use hickory_proto::rr::{RData, Record, RecordType};
 use hickory_proto::serialize::binary::BinEncodable as _;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use super::client::{DnsRequest, Exchange, ExchangeError};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
 
 /// Where the servers transfer zones from.
 #[async_trait]
@@ -57,9 +57,9 @@ pub struct FakeServer {
     source: Arc<dyn TransferSource>,
     state: Arc<Mutex<State>>,
     /// Set once a world in real time serves it on a socket.
-    pub(crate) address: Arc<OnceLock<SocketAddr>>,
+    pub address: Arc<OnceLock<SocketAddr>>,
     /// The runtime of a world in real time. Transfers run there, because the test's thread may block or have none.
-    pub(crate) runtime: Arc<OnceLock<Handle>>,
+    pub runtime: Arc<OnceLock<Handle>>,
 }
 
 #[derive(Default)]
@@ -104,7 +104,7 @@ impl FakeNet {
     }
 
     /// Makes each server a new one that has its saved zones.
-    pub(crate) fn reset(&self) {
+    pub fn reset(&self) {
         for server in self.servers.lock().values() {
             let mut state = server.state.lock();
             let seed = std::mem::take(&mut state.seed);
@@ -214,7 +214,7 @@ impl FakeServer {
         self.state.lock().queries
     }
 
-    pub(crate) fn answer(&self, question: &Message) -> Option<Message> {
+    pub fn answer(&self, question: &Message) -> Option<Message> {
         let mut answer = Message::response(question.metadata.id, question.metadata.op_code);
         answer.metadata = Metadata::response_from_request(&question.metadata);
         answer.queries.clone_from(&question.queries);

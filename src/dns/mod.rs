@@ -3,17 +3,17 @@
 //! Invariants: no network input can cause a panic, and a response never mixes two versions of a zone. hickory-proto
 //! handles the wire format, except on the hot paths (see `wire`).
 
-pub mod authority;
-pub mod client;
+pub(crate) mod authority;
+pub(crate) mod client;
 mod cursor;
 #[cfg(feature = "testing")]
-pub mod fake_server;
-pub mod server;
-pub mod tsig;
+pub(crate) mod fake_server;
+pub(crate) mod server;
+pub(crate) mod tsig;
 pub(crate) mod update;
-pub mod wire;
-pub mod xfr;
-pub mod zone;
+pub(crate) mod wire;
+pub(crate) mod xfr;
+pub(crate) mod zone;
 
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]

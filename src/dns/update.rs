@@ -2,16 +2,16 @@
 //!
 //! Invariants: every name of a parsed update is within its zone, and all record data is valid for its type.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::zone::changeset::MAX_SMALL_ITEMS;
+use ordain_domain::zone::update::{Operation, Prerequisite, Update, UpdateError};
 use thiserror::Error;
 
 use super::client::{Incoming, RecordHead, TransferError};
 use super::wire::options::InfoCode;
 use super::wire::{Rcode, class, kind};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::zone::changeset::MAX_SMALL_ITEMS;
-use crate::domain::zone::update::{Operation, Prerequisite, Update, UpdateError};
 
 const CLASS_NONE: u16 = 254;
 const CLASS_ANY: u16 = 255;
@@ -158,10 +158,10 @@ fn data_type(number: u16) -> Result<RecordType, Failure> {
 #[cfg(any(test, feature = "fuzzing"))]
 #[cfg_attr(not(feature = "fuzzing"), expect(unreachable_pub, reason = "exported only for the fuzzer"))]
 pub fn fuzz(message: &[u8]) {
-    use crate::domain::dns::zonefile::read_stored;
-    use crate::domain::zone::changeset::{Step, Subject};
-    use crate::domain::zone::update::Rules;
-    use crate::domain::zone::update::key::Grant;
+    use ordain_domain::dns::zonefile::read_stored;
+    use ordain_domain::zone::changeset::{Step, Subject};
+    use ordain_domain::zone::update::Rules;
+    use ordain_domain::zone::update::key::Grant;
 
     drop(super::wire::Request::read_update(message));
     let Ok(zone) = Name::parse("example.org.") else { return };

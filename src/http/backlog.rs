@@ -14,12 +14,12 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
 use tokio::time::sleep;
 
 use super::middleware::shares::MAX_ADMITTED;
 use super::middleware::slot::queue_is_full;
 use crate::actors::central::api::lookups::SEARCHES_BUSY;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::transport::{Cx, Fault};
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);

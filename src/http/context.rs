@@ -9,6 +9,14 @@ use actix_web::dev::Payload;
 use actix_web::http::Method;
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 use futures::FutureExt as _;
+use ordain_domain::auth::credentials::Catalogue;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::service::instances::conditions;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_remote::http::Token;
+use ordain_runtime::sync::fair_limit::Permit;
 use tokio::time::Instant;
 
 use super::Api;
@@ -20,14 +28,6 @@ use super::middleware::connections::Connection;
 use super::middleware::kind::Kind;
 use super::middleware::slot::Slot;
 use crate::actors::central::api::Central;
-use crate::domain::auth::credentials::Catalogue;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::service::instances::conditions;
-use crate::domain::service::problems::fault_kinds;
-use crate::remote::http::Token;
-use crate::sync::fair_limit::Permit;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
 
 /// The pipeline's results, stored in the request extensions until the handler extracts them.

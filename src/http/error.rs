@@ -11,15 +11,15 @@ use std::fmt;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use actix_web::{HttpResponse, ResponseError};
+use ordain_domain::ids::RequestId;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
+use ordain_remote::policy::NoAnswer;
 use serde::ser::SerializeSeq;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::error_text;
-use crate::domain::ids::RequestId;
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
 
 pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");

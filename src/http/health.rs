@@ -15,6 +15,8 @@ use std::path::PathBuf;
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
+use ordain_domain::service::problems::own_host::DnsState;
+use ordain_runtime::health::{Health, Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -23,8 +25,6 @@ use super::extract::accept::{JSON, TEXT, accepts};
 use super::openapi::Operation;
 use super::root::not_allowed;
 use super::routes::Routes;
-use crate::domain::service::problems::own_host::DnsState;
-use crate::health::{Health, Report};
 
 /// State and options of the `/healthcheck` endpoints.
 #[derive(Debug, Clone, Default)]

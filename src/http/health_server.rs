@@ -10,13 +10,13 @@ use std::time::Duration;
 use actix_web::dev::Server;
 use actix_web::middleware::from_fn;
 use actix_web::{App, HttpServer, web};
+use ordain_runtime::sync::listen::listen_http;
+use ordain_runtime::telemetry::metrics::Metrics;
 
 use super::health::{self, HealthCheck};
 use super::middleware::connections::{Connections, in_use};
 use super::root::not_found_page;
 use super::server::{DISCONNECT_TIMEOUT, ServerHandle};
-use crate::sync::listen::listen_http;
-use crate::telemetry::metrics::Metrics;
 
 /// Timeout for the request head, also used as the keep-alive timeout.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);

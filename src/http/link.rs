@@ -5,11 +5,11 @@ use std::fmt;
 
 use actix_web::HttpResponseBuilder;
 use actix_web::http::header::{HeaderValue, LOCATION};
+use ordain_domain::ids::ZoneId;
 use serde::{Serialize, Serializer};
 use uuid::Uuid;
 
 use super::error::Printed;
-use crate::domain::ids::ZoneId;
 
 /// A URL. One made of ids is formatted without allocating.
 #[derive(Clone)]

@@ -2,11 +2,11 @@
 
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse, web};
+use ordain_runtime::telemetry::metrics::{CONTENT_TYPE, Metrics};
 
 use super::openapi::Operation;
 use super::root::not_allowed;
 use super::routes::Routes;
-use crate::telemetry::metrics::{CONTENT_TYPE, Metrics};
 
 /// Mounts the route, unless metrics are disabled.
 pub(super) fn configure(metrics: &Metrics, config: &mut web::ServiceConfig) {

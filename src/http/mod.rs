@@ -40,14 +40,21 @@ use std::sync::{Arc, Once};
 
 use actix_web::dev::RequestHead;
 use actix_web::{HttpRequest, web};
-
-pub use auth::{Authentication, RevocationWatch};
+pub use auth::Authentication;
+pub(crate) use auth::RevocationWatch;
 pub use health::HealthCheck;
 pub use health_server::HealthServer;
 #[cfg(feature = "testing")]
 pub use local::{LocalApi, Reply};
 pub(crate) use middleware::intercept::{self, Interceptor};
 pub(crate) use middleware::path_pattern;
+use ordain_config::{Network, Settings};
+use ordain_remote::neutron::Neutron;
+use ordain_remote::oidc::Provider;
+use ordain_remote::policy::PolicyEnforcer;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_runtime::telemetry::Telemetry;
+use ordain_runtime::telemetry::metrics::Metrics;
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
@@ -60,13 +67,6 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::producer::api::Producer;
-use crate::config::{Network, Settings};
-use crate::remote::neutron::Neutron;
-use crate::remote::oidc::Provider;
-use crate::remote::policy::PolicyEnforcer;
-use crate::sync::fair_limit::{FairLimit, Limits};
-use crate::telemetry::Telemetry;
-use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
 
 /// A project gets at most two of these.
@@ -209,7 +209,7 @@ impl Api {
 }
 
 /// Mounts the API in an actix-web application.
-pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
+pub(crate) fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
     move |config| {
         if !api.settings.admin_extensions.is_empty() {
             config.service(admin::scope(&api.settings.admin_extensions));

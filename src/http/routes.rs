@@ -14,12 +14,12 @@ use actix_web::guard::fn_guard;
 use actix_web::http::Method;
 use actix_web::{FromRequest, Handler, HttpMessage as _, HttpRequest, HttpResponse, Responder, Route, web};
 use futures::future::LocalBoxFuture;
+use ordain_domain::auth::restrictions::BEYOND_RULES;
 use percent_encoding::percent_decode_str;
 
 use super::context::Prepared;
 use super::error::ApiError;
 use super::openapi::Operation;
-use crate::domain::auth::restrictions::BEYOND_RULES;
 use crate::transport::Fault;
 
 /// Builds an operation's OpenAPI description.
@@ -355,7 +355,8 @@ mod tests {
 
     #[actix_web::test]
     async fn neighbours_benchmark_has_inputs_for_exactly_the_operations() {
-        use crate::config::AdminExtension::{Quotas, Reports, Zones};
+        use ordain_config::AdminExtension::{Quotas, Reports, Zones};
+
         use crate::http::{ApiSettings, identity, metrics, powerdns, root};
 
         let settings =

@@ -5,11 +5,12 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+
 use super::context::Ctx;
 use super::error::ApiError;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::lookups::CancelSearch;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Message;
 
 /// Timeout for sending a cancellation.

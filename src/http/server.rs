@@ -13,11 +13,11 @@ use std::time::Duration;
 use actix_web::dev::Server;
 use actix_web::middleware::from_fn;
 use actix_web::{App, HttpServer};
+use ordain_runtime::sync::listen::listen_http;
 
 use super::middleware::connections::{Connections, in_use};
 use super::middleware::{cors, slashes};
 use super::{Api, configure};
-use crate::sync::listen::listen_http;
 
 /// Time allowed for a client to acknowledge connection shutdown.
 pub(super) const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use crate::config::{AdminExtension, CorsConfig, Network, ProxyHeader, Settings};
-use crate::domain::dns::record_type::RecordType;
+use ordain_config::{AdminExtension, CorsConfig, Network, ProxyHeader, Settings};
+use ordain_domain::dns::record_type::RecordType;
 
 /// Body size allowance per changeset item.
 const BYTES_PER_ITEM: usize = 1024;

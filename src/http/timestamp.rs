@@ -6,9 +6,8 @@ use std::fmt;
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use ordain_domain::time::Timestamp;
 use serde::{Serialize, Serializer};
-
-use crate::domain::time::Timestamp;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ApiTime(pub(super) Timestamp);

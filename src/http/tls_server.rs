@@ -16,6 +16,7 @@ use actix_service::{IntoServiceFactory as _, ServiceFactoryExt as _, fn_service,
 use actix_web::App;
 use actix_web::dev::{AppConfig, Server};
 use actix_web::middleware::from_fn;
+use ordain_runtime::sync::listen::listen_http;
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -27,7 +28,6 @@ use super::middleware::connections::{Connections, in_use};
 use super::middleware::{cors, slashes};
 use super::server::{ApiServer, DISCONNECT_TIMEOUT};
 use super::{Api, configure};
-use crate::sync::listen::listen_http;
 
 impl ApiServer {
     /// Like [`Self::bind`], for listeners that accept only TLS 1.2 and 1.3.
@@ -38,7 +38,8 @@ impl ApiServer {
         drain: Duration,
         certificate: Arc<dyn ResolvesServerCert>,
     ) -> io::Result<Self> {
-        let acceptor = TlsAcceptor::from(crate::tls::server(certificate, &[b"http/1.1", b"http/1.0"])?);
+        let acceptor =
+            TlsAcceptor::from(ordain_runtime::tls::server(certificate, &[b"http/1.1", b"http/1.0"])?);
         let (keep_alive, client_timeout) = (api.settings.keep_alive, api.settings.client_timeout);
         let connections = Arc::new(Connections::new(keep_alive + client_timeout, Arc::clone(&api.counters)));
         let mut server = Server::build()

@@ -2,12 +2,12 @@
 
 use actix_web::http::Method;
 use bytes::Bytes;
+use ordain_domain::auth::static_token::SecretToken;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{Failure, WorldError, conformance};
-use crate::domain::auth::static_token::SecretToken;
 use crate::http::{LocalApi, Reply};
 
 /// Sends requests to a world's API as one caller. Cheap to clone.
@@ -114,7 +114,8 @@ pub(super) fn parse<T: DeserializeOwned>(method: &Method, target: &str, reply: &
 }
 
 impl ApiClient {
-    pub(super) const fn new(api: LocalApi) -> Self {
+    #[doc(hidden)]
+    pub const fn new(api: LocalApi) -> Self {
         Self { api, headers: Vec::new(), caller: None, signed_in: None }
     }
 

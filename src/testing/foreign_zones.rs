@@ -1,10 +1,11 @@
 //! Keeps a world off a database that someone else uses, such as that of a production file. A world would migrate its
 //! schema, replace its default pool, and let tests change its zones.
 
+use ordain_domain::pool::Pool;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
+
 use super::net::MDNS_HOST;
-use crate::domain::pool::Pool;
-use crate::store::repo::pools;
-use crate::store::{Store, StoreError};
 
 pub(super) const FOREIGN_ZONES: &str = "the database has zones that no test world has made, and was left unchanged; \
     remove database.url from the world's configuration, or name an empty database";

@@ -4,14 +4,15 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::{NameserverId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::StoreError;
+use ordain_store::repo::zones;
+
 use super::{Failure, World};
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::worker::api::{PublishZone, RecoverShards, Recovered, RefreshZone, Worker};
-use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::status::Outcome;
-use crate::store::StoreError;
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fake, Faked, Fault, Transport};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,12 +9,12 @@ use async_trait::async_trait;
 use coordinator::command::Command;
 use coordinator::{Applied, CoordError, Ledger, LockName, LockStatus, Replica};
 use hickory_proto::op::Message;
+use ordain_domain::dns::host_port::HostPort;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::net::WorldNet;
 use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
-use crate::domain::dns::host_port::HostPort;
 
 /// How often a partitioned process checks whether the partition has healed.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

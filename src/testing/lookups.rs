@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::record_type;
+use ordain_remote::http::encoded;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -13,8 +15,6 @@ use super::{
     ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, ResponseCode, Status, World,
     WorldError, ZoneView,
 };
-use crate::domain::dns::record_type;
-use crate::remote::http::encoded;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
 const IMPORT_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -176,7 +176,7 @@ impl FakeServer {
     /// # Errors
     /// If the name is invalid.
     pub fn serial_of(&self, zone: &str) -> Result<Option<u32>, Failure> {
-        Ok(self.serial(&absolute(zone)?).map(crate::domain::dns::serial::Serial::number))
+        Ok(self.serial(&absolute(zone)?).map(ordain_domain::dns::serial::Serial::number))
     }
 }
 

@@ -9,6 +9,11 @@ use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode, ResponseCode};
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData as WireData, Record};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, Soa};
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::{self, ZoneFile};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
@@ -18,11 +23,6 @@ use crate::dns::client::{
 };
 use crate::dns::fake_server::ServerBehaviour;
 use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{self, ZoneFile};
 
 /// All fake masters, by address.
 #[derive(Debug, Clone, Default)]

@@ -64,14 +64,12 @@
 //! Worlds share no state with each other and, apart from an optional broker, depend on nothing outside the process.
 
 // First, because rustdoc lists the methods of `World` in the order of their modules.
-mod world;
+pub(crate) mod world;
 
-pub mod chaos;
-mod client;
+pub(crate) mod client;
 mod cluster;
 mod conformance;
 mod controls;
-pub mod driver_suite;
 mod error;
 mod foreign_zones;
 mod held;
@@ -81,11 +79,11 @@ pub(crate) mod liveness;
 mod lookups;
 mod masters;
 mod nameserver_socket;
-mod net;
+pub(crate) mod net;
 mod queries;
 mod real_time;
 mod requests;
-mod resolver;
+pub(crate) mod resolver;
 mod shared;
 mod spec;
 mod waits;
@@ -94,6 +92,10 @@ mod wire;
 pub use actix_web::http::Method;
 pub use hickory_proto::op::ResponseCode;
 pub use hickory_proto::rr::RecordType;
+pub use ordain_domain::dns::name::Name;
+pub use ordain_domain::time::Timestamp;
+pub use ordain_domain::zone::publishing::Publishing;
+pub use ordain_domain::zone::status::{Outcome, Status};
 
 pub use self::client::{ApiClient, ApiError, RecordsetView, ZoneView};
 pub use self::conformance::conforms;
@@ -107,10 +109,6 @@ pub use self::wire::{NotABroker, Wire};
 pub use self::world::World;
 pub use crate::deployment::ServiceName;
 pub use crate::dns::fake_server::{FakeServer, ServerBehaviour};
-pub use crate::domain::dns::name::Name;
-pub use crate::domain::time::Timestamp;
-pub use crate::domain::zone::publishing::Publishing;
-pub use crate::domain::zone::status::{Outcome, Status};
 pub use crate::http::Reply;
 pub use crate::http::intercept::ReceivedRequest;
 

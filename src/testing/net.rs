@@ -9,6 +9,8 @@ use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode, Query};
 use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 use super::masters::Masters;
 use super::resolver::FakeResolver;
@@ -20,30 +22,35 @@ use crate::dns::client::{
 use crate::dns::fake_server::{FakeNet, TransferSource};
 use crate::dns::server::Responder;
 use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 
 /// Host name of the deployment's mdns.
 pub(super) const MDNS_HOST: &str = "mdns.world";
 
 /// A handle to the deployment's mdns responder, empty while none is running. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(super) struct MdnsHandle(Arc<ArcSwapOption<Responder>>);
+pub struct MdnsHandle(Arc<ArcSwapOption<Responder>>);
 
 /// Routes DNS queries and transfers by server address, and has the controls. It outlasts restarts.
 #[derive(Debug, Clone)]
-pub(super) struct WorldNet {
-    pub(super) own: MdnsHandle,
-    pub(super) fakes: FakeNet,
+pub struct WorldNet {
+    pub own: MdnsHandle,
+    pub fakes: FakeNet,
     pub(super) masters: Masters,
-    pub(super) resolver: FakeResolver,
+    pub resolver: FakeResolver,
     pub(super) controls: Controls,
 }
 
-impl WorldNet {
-    pub(super) fn new() -> Self {
+impl Default for WorldNet {
+    fn default() -> Self {
         let own = MdnsHandle::default();
         let fakes = FakeNet::new(Arc::new(own.clone()));
+        Self::new(own, fakes)
+    }
+}
+
+impl WorldNet {
+    #[must_use]
+    pub fn new(own: MdnsHandle, fakes: FakeNet) -> Self {
         Self {
             own,
             fakes,
@@ -56,12 +63,12 @@ impl WorldNet {
 
 impl MdnsHandle {
     /// Sets or clears the running responder.
-    pub(super) fn put(&self, responder: Option<Arc<Responder>>) {
+    pub fn put(&self, responder: Option<Arc<Responder>>) {
         self.0.store(responder);
     }
 
     /// Sends `message` from localhost and returns the responses.
-    pub(super) async fn ask(&self, message: &Message, protocol: TransportProtocol) -> Vec<Message> {
+    pub async fn ask(&self, message: &Message, protocol: TransportProtocol) -> Vec<Message> {
         let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier: protocol };
         self.query_from(message, peer).await
     }
@@ -75,7 +82,7 @@ impl MdnsHandle {
 }
 
 /// Builds a class IN query.
-pub(super) fn question(name: &Name, kind: RecordType) -> Option<Message> {
+pub fn question(name: &Name, kind: RecordType) -> Option<Message> {
     let name = WireName::from_ascii(name.as_str()).ok()?;
     let mut query = Query::query(name, kind);
     query.set_query_class(DNSClass::IN);

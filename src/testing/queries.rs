@@ -9,12 +9,12 @@ use std::net::IpAddr;
 use hickory_proto::op::{Message, OpCode, ResponseCode};
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData, Record, RecordType};
+use ordain_store::repo::zones::deleted;
 
 use super::lookups::absolute;
 use super::net::question;
 use super::{Failure, Name, World};
 use crate::dns::authority::{Peer, TransportProtocol};
-use crate::store::repo::zones::deleted;
 
 /// A response such as REFUSED or SERVFAIL, which says nothing about the records.
 #[derive(Debug, Clone, thiserror::Error)]

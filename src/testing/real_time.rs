@@ -2,14 +2,15 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use ordain_config::AuthStrategy;
+use ordain_domain::auth::roles::with_implied;
+use ordain_domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_store::repo::admin::static_tokens;
+
 use super::client::SignIn;
 use super::{Failure, Spec, World};
-use crate::config::AuthStrategy;
 use crate::deployment::ServiceName;
-use crate::domain::auth::roles::with_implied;
-use crate::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::store::repo::admin::static_tokens;
 
 impl World {
     /// The API's URL without a path, such as `http://127.0.0.1:40123`.

@@ -7,6 +7,9 @@ use std::sync::Arc;
 use hickory_proto::op::{Message, MessageType, Query, ResponseCode};
 use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, NULL, SOA};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::record_type;
+use ordain_domain::dns::zonefile::read_stored;
 use parking_lot::Mutex;
 
 use super::Failure;
@@ -14,12 +17,9 @@ use super::net::MdnsHandle;
 use crate::dns::authority::TransportProtocol;
 use crate::dns::client::{DnsRequest, ExchangeError};
 use crate::dns::fake_server::ServerBehaviour;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::record_type;
-use crate::domain::dns::zonefile::read_stored;
 
 /// The resolver's address in `[alias] resolvers`. No socket is opened for it.
-pub(super) const RESOLVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 53, 53, 53)), 53);
+pub const RESOLVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 53, 53, 53)), 53);
 /// The TTL of a denial for a name that the resolver was never given.
 const UNKNOWN_TTL: u32 = 30;
 const MAX_CHAIN: usize = 8;

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use ::config::{Config as Layers, File, FileFormat, Value};
+use ordain_config::load::ConfigError;
+use ordain_config::{Settings, TransportKind};
+use ordain_domain::time::Timestamp;
 
 use super::client::SignIn;
 use super::{Failure, Wire};
 use crate::actors::sink::Handlers;
-use crate::config::load::ConfigError;
-use crate::config::{Settings, TransportKind};
 use crate::deployment::ServiceName;
-use crate::domain::time::Timestamp;
 
 /// 2026-01-01T00:00:00Z.
 pub(super) const DEFAULT_START_TIME: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
@@ -43,7 +43,8 @@ const PRESETS: &str = r#"
 /// ```
 #[derive(Debug, Clone)]
 pub struct Spec {
-    pub(super) settings: Settings,
+    #[doc(hidden)]
+    pub settings: Settings,
     pub(super) services: Vec<ServiceName>,
     pub(super) sink: Option<Handlers>,
     pub(super) nameservers: usize,

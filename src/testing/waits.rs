@@ -4,6 +4,10 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::status::Action;
+use ordain_store::Store;
+use ordain_store::repo::zones;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -12,10 +16,6 @@ use super::world::is_in_real_time;
 use super::{Failure, Method, Spec, Status, World};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::zone_status::GetZoneStatus;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::status::Action;
-use crate::store::Store;
-use crate::store::repo::zones;
 use crate::transport::{Cx, ServiceRef};
 
 /// The poll interval starts with this, and grows by 20% per poll.

@@ -7,10 +7,10 @@ use std::str::FromStr;
 use std::thread;
 use std::time::Duration;
 
+use ordain_config::{AmqpConfig, BrokerUrl};
 use tokio::time::{Instant, sleep};
 
 use super::Failure;
-use crate::config::{AmqpConfig, BrokerUrl};
 use crate::transport::amqp::inspect::Inspector;
 use crate::transport::{run_paused, run_threaded};
 

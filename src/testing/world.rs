@@ -4,6 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
+use ordain_config::{DatabaseUrl, HandlerConfig, TransportKind};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::{Clock, Hand};
+use ordain_store::Store;
+
 use super::client::ApiClient;
 use super::cluster::{Cluster, Ending, Environment};
 use super::foreign_zones::{FOREIGN_ZONES, has_foreign_zones};
@@ -20,19 +29,11 @@ use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::sink::Handlers;
 use crate::actors::sink::api::{Inject, Report, Sink};
 use crate::actors::worker::backends::Backends;
-use crate::clock::{Clock, Hand};
-use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
-use crate::config::{DatabaseUrl, HandlerConfig, TransportKind};
 use crate::deployment::{
     Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, controls, open_store,
 };
 use crate::dns::fake_server::FakeServer;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
-use crate::store::Store;
 use crate::transport::{Cx, Faked, FaultCode, Service, ServiceRef, TransportExt as _};
 
 /// Timeout of the world's own calls to a service.
@@ -123,7 +124,7 @@ impl World {
             // The file is applied at every start, over this pool.
             apply::apply(&store, time.clock, &[pool(&spec)?], Options::default()).await?;
         }
-        let net = WorldNet::new();
+        let net = WorldNet::default();
         if spec.real_time {
             for number in 1..=spec.nameservers {
                 let server = net.fakes.server(&nameserver_at(number));
@@ -396,12 +397,12 @@ pub(super) fn is_in_real_time(spec: &Spec) -> bool {
         || matches!(spec.settings.database.url, DatabaseUrl::Postgres(_))
 }
 
-pub(super) fn nameserver_at(number: usize) -> HostPort {
+pub fn nameserver_at(number: usize) -> HostPort {
     HostPort::new(format!("ns{number}.world"), HostPort::DNS)
 }
 
 /// Builds the default pool for `spec`.
-pub(super) fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
+pub fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
     let servers: Vec<HostPort> = match spec.nameservers {
         0 => vec![HostPort::new(MDNS_HOST, HostPort::DNS)],
         count => (1..=count).map(nameserver_at).collect(),

@@ -3,7 +3,7 @@
 //! Invariants: services are resolved by name on every send, so they may refer to each other cyclically and instances
 //! may start and stop at any time.
 
-use crate::domain::ids::InstanceId;
+use ordain_domain::ids::InstanceId;
 
 use super::message::Service;
 

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use ordain_domain::service::problems::fault_kinds;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -24,7 +25,6 @@ use super::fault::Fault;
 use super::inbox::Inbox;
 use super::payload::{Parcel, Payload, Want};
 use super::serving::Serving;
-use crate::domain::service::problems::fault_kinds;
 
 /// Fault probabilities, from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -227,7 +227,7 @@ impl Transport for Chaos {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::suite::probe::{InLane, Nudge, Probe};
+    use crate::transport::probe::{InLane, Nudge, Probe};
     use crate::transport::{Cx, Fake, InProcess, ServiceRef, run_paused};
 
     type Seen = Arc<Mutex<Vec<(char, u64)>>>;

@@ -10,14 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::RequestId;
+use ordain_domain::rng;
+use ordain_runtime::telemetry::traces::{Span, SpanRef};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use uuid::Uuid;
-
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::RequestId;
-use crate::domain::rng;
-use crate::telemetry::traces::{Span, SpanRef};
 
 /// The context of one request. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -192,7 +191,7 @@ impl TraceParent {
     }
 
     /// The context for work within `span`.
-    pub(crate) fn of(span: &Span) -> Self {
+    pub fn of(span: &Span) -> Self {
         let SpanRef { trace, span } = span.id();
         Self { trace, span, flags: SAMPLED }
     }

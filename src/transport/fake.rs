@@ -120,7 +120,7 @@ impl Faked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::suite::probe::{Echo, Flaky, Nudge, Probe};
+    use crate::transport::probe::{Echo, Flaky, Nudge, Probe};
     use crate::transport::{Cx, FaultCode, InProcess, run_paused};
 
     #[test]

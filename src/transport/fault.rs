@@ -7,10 +7,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use ordain_domain::service::problems::fault_kinds;
+use ordain_domain::violation::Violation;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::violation::Violation;
 
 /// An error from a handler or from the transport.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

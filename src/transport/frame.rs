@@ -19,10 +19,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ordain_domain::auth::identity::{Identity, TokenScope};
+use ordain_domain::ids::RequestId;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::ids::RequestId;
 
 use super::codec::{self, CodecError, MAX_BODY};
 use super::context::{Cx, OnceKey, TraceParent};

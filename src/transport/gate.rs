@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use ordain_domain::service::guards::fitness::{Activity, Permissions};
+use ordain_domain::service::problems::fault_kinds;
 use tokio::sync::watch;
 
 use super::{Address, Endpoint, Fault, Inbox, Parcel, Payload, Serving, Transport};
-use crate::domain::service::guards::fitness::{Activity, Permissions};
-use crate::domain::service::problems::fault_kinds;
 
 #[derive(Debug)]
 pub(crate) struct Gate {

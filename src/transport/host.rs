@@ -25,6 +25,10 @@ use std::time::Duration;
 use actix::prelude::{Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, WrapFuture};
 use arc_swap::ArcSwapOption;
 use futures::{FutureExt, poll};
+use ordain_domain::ids::RequestId;
+use ordain_runtime::sync::backoff::Backoff;
+use ordain_runtime::telemetry::operation::{self, Tenant};
+use ordain_runtime::telemetry::{REQUEST_LOG, Telemetry};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -42,10 +46,6 @@ use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::{BoundRun, Rerun, Route, Routes};
-use crate::domain::ids::RequestId;
-use crate::sync::backoff::Backoff;
-use crate::telemetry::operation::{self, Tenant};
-use crate::telemetry::{REQUEST_LOG, Telemetry};
 
 /// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use ordain_domain::ids::InstanceId;
 use parking_lot::RwLock;
-
-use crate::domain::ids::InstanceId;
 
 use super::address::{Address, Endpoint};
 use super::fault::{Fault, FaultCode};

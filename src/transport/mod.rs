@@ -4,7 +4,7 @@
 //! that implements [`Handle`] for its messages and is hosted by the [`Host`] actor. The [`Transport`] between them is
 //! interchangeable. It carries each message in an envelope, the [`Parcel`].
 //!
-//! Every transport guarantees the following, as checked by `suite`:
+//! Every transport guarantees the following, as checked by `tests/suites/transport`:
 //! 1. A call resolves once, by its deadline, with a reply or a [`Fault`].
 //! 2. Dropping the caller's future does not cancel the work.
 //! 3. A cast returns once it is accepted and may be lost in a crash. It is only a wake-up; the database is
@@ -25,70 +25,73 @@
 //! Every message has a schema number, and a receiver replies in the caller's schema. If a receiver is too old for a
 //! call, the caller resends the call in the previous schema. A cast cannot be resent, and becomes a dead letter.
 
-mod address;
-pub mod amqp;
+pub(crate) mod address;
+pub(crate) mod amqp;
 #[cfg(feature = "testing")]
-pub mod chaos;
-pub mod codec;
-mod context;
+pub(crate) mod chaos;
+pub(crate) mod codec;
+pub(crate) mod context;
+#[cfg(test)]
 mod direct;
-mod executor;
+pub(crate) mod executor;
 #[cfg(feature = "testing")]
-pub mod fake;
+pub(crate) mod fake;
 mod fault;
-pub mod frame;
+pub(crate) mod frame;
 pub(crate) mod gate;
-mod host;
+pub(crate) mod host;
 mod in_process;
-mod inbox;
-mod layers;
-mod message;
-mod mixed;
-mod open;
-mod payload;
+pub(crate) mod inbox;
+pub(crate) mod layers;
+pub(crate) mod message;
+pub(crate) mod mixed;
+pub(crate) mod open;
+pub(crate) mod payload;
 mod pending_reply;
-mod routes;
-mod schemas;
-mod service_ref;
-mod serving;
 #[cfg(feature = "testing")]
-pub mod suite;
-pub mod table;
+pub(crate) mod probe;
+pub(crate) mod routes;
+pub(crate) mod schemas;
+mod service_ref;
+pub(crate) mod serving;
+pub(crate) mod table;
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
-
-pub use address::{Address, Endpoint};
-pub use amqp::Amqp;
+pub(crate) use address::{Address, Endpoint};
+pub(crate) use amqp::Amqp;
 #[cfg(feature = "testing")]
 pub use chaos::{Chaos, ChaosPlan};
-pub use context::{Cx, InvalidTraceParent, OnceKey, TraceParent};
+pub use context::Cx;
+pub(crate) use context::{OnceKey, TraceParent};
+#[cfg(test)]
 pub(crate) use direct::Direct;
-pub use executor::{Executor, NoSystem};
+pub(crate) use executor::{Executor, NoSystem};
 #[cfg(feature = "testing")]
 pub use executor::{run_paused, run_threaded};
 #[cfg(feature = "testing")]
 pub use fake::{Fake, Faked};
 pub use fault::{Fault, FaultCode};
-pub use host::{Host, HostConfig};
+use futures::future::BoxFuture;
+pub(crate) use host::{Host, HostConfig};
 pub use in_process::InProcess;
-pub use inbox::{Delivery, Drained, Inbox, Refused};
-pub use layers::admit::QueueLimits;
+pub(crate) use inbox::{Drained, Inbox};
+pub(crate) use layers::admit::QueueLimits;
 pub(crate) use layers::lanes::leave as leave_lane;
-pub use layers::meter::Reading;
-pub use layers::retry::RetryPolicy;
-pub use message::{Handle, LaneKey, Message, Older, Service};
-pub use mixed::Mixed;
+pub(crate) use layers::retry::RetryPolicy;
+pub(crate) use message::{Handle, LaneKey, Older};
+pub use message::{Message, Service};
+pub(crate) use mixed::Mixed;
 pub(crate) use open::Open;
-pub use payload::{Body, Encoded, MethodName, Parcel, Payload, Want};
-pub use pending_reply::PendingReply;
-pub use routes::Routes;
+#[cfg(test)]
+pub(crate) use payload::Body;
+pub(crate) use payload::{Parcel, Payload, Want};
+pub(crate) use routes::Routes;
 pub(crate) use routes::{Handling, Run};
-pub use schemas::SchemaCeilings;
+pub(crate) use schemas::SchemaCeilings;
 pub use service_ref::ServiceRef;
-pub use serving::{Leave, Serving};
-pub use table::Visit;
+pub(crate) use serving::Serving;
+pub(crate) use table::Visit;
 
 /// Delivers messages to services. It is object-safe, so that configuration can select the implementation.
 pub trait Transport: std::fmt::Debug + Send + Sync + 'static {

@@ -31,7 +31,7 @@ const TYPE_NAME: &str = "Open";
 /// JSON is slower and larger than the codec's own format, so the messages that change or publish a zone's records do
 /// not use it. A reply that stays within its process is not encoded at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Open<T>(pub(crate) T);
+pub struct Open<T>(pub T);
 
 impl<T> Open<T> {
     pub(crate) fn into_inner(self) -> T {

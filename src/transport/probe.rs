@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::RequestId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
 
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::RequestId;
 use crate::transport::{Cx, Fault, Handle, Message, Older, OnceKey, Service, codec};
 
 /// The marker type of the probe service.

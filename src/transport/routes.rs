@@ -100,6 +100,7 @@ impl<H> Routes<H> {
         self.rows.values().map(|route| (route.name, route.again)).collect()
     }
 
+    #[cfg(test)]
     pub(super) fn get(&self, name: &str) -> Option<&Route<Run<H>>> {
         self.rows.get(name)
     }

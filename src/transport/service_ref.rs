@@ -9,9 +9,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-
-use crate::domain::ids::InstanceId;
-use crate::domain::rng;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::rng;
 
 use super::Transport;
 use super::address::Address;

@@ -11,7 +11,7 @@ use super::address::Endpoint;
 use super::inbox::{Drained, Inbox};
 
 /// Unmounts an instance. The call does the synchronous part, and the returned future does the rest.
-pub type Leave = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send>;
+pub(crate) type Leave = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send>;
 
 /// A mounted instance.
 #[must_use = "dropping it unmounts the instance"]

@@ -6,8 +6,8 @@
 //! - `schema = N`, and `older = Type` for a [`super::Older`] that converts earlier versions.
 //!
 //! The macro generates the [`Message`] impls, a `Handlers` trait that requires a handler for every row,
-//! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`]. A table whose messages are
-//! `pub(crate)` starts with `@visibility pub(crate),`.
+//! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`]. A table that other crates
+//! cannot reach starts with `@visibility pub(crate),`.
 //!
 //! Invariants: a row without a struct, a handler without a row and a mounted row without a handler do not compile.
 
@@ -42,18 +42,21 @@ macro_rules! rpcs {
         )+
 
         /// Implemented by types that handle every message of this table.
-        $visibility trait Handlers: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+ {}
+        #[doc(hidden)]
+        $visibility trait Handlers: Send + Sync + 'static $(+ $crate::internal::transport::Handle<$message>)+ {}
 
-        impl<H: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+> Handlers for H {}
+        impl<H: Send + Sync + 'static $(+ $crate::internal::transport::Handle<$message>)+> Handlers for H {}
 
         /// Builds the dispatch table for `H`.
         #[must_use]
-        $visibility fn routes<H: Handlers>() -> $crate::transport::Routes<H> {
-            $crate::transport::Routes::new()$(.route::<$message>())+
+        #[doc(hidden)]
+        $visibility fn routes<H: Handlers>() -> $crate::internal::transport::Routes<H> {
+            $crate::internal::transport::Routes::new()$(.route::<$message>())+
         }
 
         /// Passes every message type of this table to `visit`.
-        $visibility fn describe<V: $crate::transport::Visit>(visit: &mut V) {
+        #[doc(hidden)]
+        $visibility fn describe<V: $crate::internal::transport::Visit>(visit: &mut V) {
             $(visit.message::<$message>();)+
         }
     };
@@ -70,30 +73,30 @@ macro_rules! rpcs {
         const SCHEMA: u16 = $schema;
     };
     (@option $message:ident, key = $field:tt) => {
-        fn key(&self) -> Option<$crate::transport::LaneKey> {
-            Some($crate::transport::LaneKey::of(&self.$field))
+        fn key(&self) -> Option<$crate::internal::transport::LaneKey> {
+            Some($crate::internal::transport::LaneKey::of(&self.$field))
         }
     };
     (@option $message:ident, key_with = $function:tt) => {
-        fn key(&self) -> Option<$crate::transport::LaneKey> {
+        fn key(&self) -> Option<$crate::internal::transport::LaneKey> {
             $function(self)
         }
     };
     (@option $message:ident, older = $older:tt) => {
         fn upgrade(from: u16, body: &[u8]) -> Option<Self> {
-            <$older as $crate::transport::Older<Self>>::read(from, body)
+            <$older as $crate::internal::transport::Older<Self>>::read(from, body)
         }
 
         fn downgrade(&self, to: u16) -> Option<Vec<u8>> {
-            <$older as $crate::transport::Older<Self>>::write(self, to)
+            <$older as $crate::internal::transport::Older<Self>>::write(self, to)
         }
 
         fn upgrade_reply(from: u16, body: &[u8]) -> Option<Self::Reply> {
-            <$older as $crate::transport::Older<Self>>::read_reply(from, body)
+            <$older as $crate::internal::transport::Older<Self>>::read_reply(from, body)
         }
 
         fn downgrade_reply(reply: &Self::Reply, to: u16) -> Option<Vec<u8>> {
-            <$older as $crate::transport::Older<Self>>::write_reply(reply, to)
+            <$older as $crate::internal::transport::Older<Self>>::write_reply(reply, to)
         }
     };
 }

@@ -1,9 +1,9 @@
 //! End-to-end propagation from an API request to the name servers, with all services running, on every transport.
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
 use ordain::testing::{Failure, ServerBehaviour, Spec, Wire, World, run};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use serde_json::json;
 
 use crate::support::on_every_wire;
@@ -67,11 +67,11 @@ fn held_world_keeps_changes_pending_until_reported() {
         let zone = world.api().create_zone("example.org.").await?;
         world.advance(std::time::Duration::from_secs(3600)).await;
         assert_eq!(world.api().zone(&zone.id).await?.status, "PENDING");
-        world.report(&zone.id, ordain::domain::zone::status::Outcome::Failed, Vec::new()).await?;
+        world.report(&zone.id, ordain_domain::zone::status::Outcome::Failed, Vec::new()).await?;
         assert_eq!(world.api().zone(&zone.id).await?.status, "ERROR");
         let unknown = "11111111-2222-4333-8444-555555555555";
         assert!(
-            world.report(unknown, ordain::domain::zone::status::Outcome::Failed, Vec::new()).await.is_err()
+            world.report(unknown, ordain_domain::zone::status::Outcome::Failed, Vec::new()).await.is_err()
         );
         let free = World::start(Spec::all_in_one()).await?;
         assert!(free.held_worker().is_err());

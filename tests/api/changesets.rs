@@ -100,7 +100,7 @@ fn changeset_is_atomic(wire: &Wire) {
         let same = json!({"changes": [
             {"op": "replace", "name": "up.example.org.", "type": "TXT", "records": ["\"y\""]}]});
         apply(&member, &zone, same).await.is(200);
-        rig.report(&zone, ordain::domain::zone::status::Outcome::Propagated).await;
+        rig.report(&zone, ordain_domain::zone::status::Outcome::Propagated).await;
         assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.body["status"], "ACTIVE");
     });
 }

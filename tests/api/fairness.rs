@@ -6,12 +6,12 @@ use futures::future::{join, join_all};
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::changes::ApplyChangeset;
 use ordain::actors::central::api::lookups::CancelSearch;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::zone::changeset::{Item, Step, Subject};
-use ordain::store::Mode;
 use ordain::testing::Wire;
 use ordain::transport::Cx;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::changeset::{Item, Step, Subject};
+use ordain_store::Mode;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

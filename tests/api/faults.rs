@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordain::config::NotificationDriver;
 use ordain::testing::Wire;
+use ordain_config::NotificationDriver;
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -244,7 +244,7 @@ fn rollback_past_journal_is_rejected(wire: &Wire) {
         // A change of the default TTL cannot be expressed as a DNS diff, but rollback can cross it.
         api.update_zone(zone, &json!({"ttl": 77})).await?;
         scene.serial().await?;
-        let (id, upto) = (zone.parse().unwrap(), ordain::domain::zone::generation::Generation::new(2));
+        let (id, upto) = (zone.parse().unwrap(), ordain_domain::zone::generation::Generation::new(2));
         for (serial, since) in [(first, 3), (second, 2)] {
             let dry = json!({"serial": serial, "dry_run": true});
             scene.roll_back(dry).await.is(200);
@@ -256,9 +256,9 @@ fn rollback_past_journal_is_rejected(wire: &Wire) {
         scene
             .world
             .store()
-            .transact(|tx| Box::pin(ordain::store::repo::journal::trim(tx, id, upto)))
+            .transact(|tx| Box::pin(ordain_store::repo::journal::trim(tx, id, upto)))
             .await
-            .map_err(|error: ordain::store::StoreError| error.to_string())?;
+            .map_err(|error: ordain_store::StoreError| error.to_string())?;
         scene.roll_back(json!({"serial": first})).await.refused(409, "serial_unreachable");
         assert_eq!(scene.generations("").await.first(), Some(&3));
         // The entry of that serial is gone, but it is still the way to undo the oldest one.

@@ -1,7 +1,7 @@
 //! The warnings and errors of import tasks, file encodings, and uploads in several parts.
 
-use ordain::store::Mode;
 use ordain::testing::Wire;
+use ordain_store::Mode;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

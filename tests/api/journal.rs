@@ -5,10 +5,10 @@ use std::time::Duration;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::work::{PublishZones, Selection};
 use ordain::actors::central::api::zones::TrimJournals;
-use ordain::domain::ids::InstanceId;
-use ordain::domain::service::periodic::tick::Tick;
 use ordain::testing::Wire;
 use ordain::transport::Cx;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::service::periodic::tick::Tick;
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ordain::actors::central::pools::recheck::recheck;
-use ordain::store::repo::pools;
+use ordain::internal::actors::central::pools::recheck::recheck;
 use ordain::testing::{ApiClient, ServerBehaviour, Spec, World, run};
+use ordain_store::repo::pools;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};

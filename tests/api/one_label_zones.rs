@@ -1,8 +1,8 @@
 //! Zones such as `lan.`.
 
 use hickory_proto::rr::RecordType;
-use ordain::config::Settings;
 use ordain::testing::{Spec, World, run};
+use ordain_config::Settings;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};

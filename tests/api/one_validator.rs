@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::zone::update::Operation;
 use ordain::testing::{Spec, World, run};
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::update::Operation;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};

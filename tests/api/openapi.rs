@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use ordain::config::{AdminExtension, Settings};
 use ordain::testing::{Wire, conforms};
+use ordain_config::{AdminExtension, Settings};
 use serde_json::Value;
 
 use crate::support::client::Client as _;

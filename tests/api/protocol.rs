@@ -7,12 +7,12 @@ use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::GetRecordset;
 use ordain::actors::central::api::services::Heartbeat;
 use ordain::actors::central::api::zones::{FindZones, GetQuotas, GetZone, GetZoneNameservers};
-use ordain::config::Settings;
 use ordain::deployment::ServiceName;
-use ordain::domain::page::Page;
-use ordain::domain::tenancy::quota::Quotas;
 use ordain::testing::{Spec, Wire, World};
 use ordain::transport::{Fake, Faked, Fault};
+use ordain_config::Settings;
+use ordain_domain::page::Page;
+use ordain_domain::tenancy::quota::Quotas;
 use serde_json::json;
 
 use crate::support::client::{Client, Pending, Request};

@@ -5,8 +5,8 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use hyper::Method;
-use ordain::remote::http::{HttpClient, HttpRequest, ProxyError};
 use ordain::testing::{Spec, World, run};
+use ordain_remote::http::{HttpClient, HttpRequest, ProxyError};
 
 use crate::support::client::Client as _;
 

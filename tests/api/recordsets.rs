@@ -1,11 +1,11 @@
 //! `/v2/zones/{id}/recordsets` and `/v2/recordsets`: operations, validation, listing and errors.
 
 use ordain::actors::worker::api::PublishZone;
-use ordain::domain::ids::ProjectId;
-use ordain::domain::zone::status::Outcome;
-use ordain::store::StoreError;
-use ordain::store::repo::ownership::shares;
 use ordain::testing::Wire;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::StoreError;
+use ordain_store::repo::ownership::shares;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,10 +1,10 @@
 //! Secondary zones: which requests schedule a refresh and wake a worker, and the refresh state they store.
 
 use ordain::actors::worker::api::RefreshZone;
-use ordain::domain::zone::status::Outcome;
-use ordain::store::StoreError;
-use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::testing::Wire;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::StoreError;
+use ordain_store::repo::refreshes::{self, Refresh};
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,7 +1,7 @@
 //! Standard names and presentation formats, the refusals that OpenStack's functional tests demand, and delegations.
 
-use ordain::domain::dns::record_type::RecordType;
 use ordain::testing::Wire;
+use ordain_domain::dns::record_type::RecordType;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

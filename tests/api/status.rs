@@ -6,10 +6,10 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat;
-use ordain::domain::ids::InstanceId;
-use ordain::domain::service::instances::status::Health;
 use ordain::testing::{ServerBehaviour, Spec, World, run};
 use ordain::transport::Cx;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::service::instances::status::Health;
 use serde_json::json;
 
 use crate::support::client::{Client as _, Scope as _};

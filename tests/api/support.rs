@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat;
-use ordain::config::{NotificationDriver, Settings};
-use ordain::domain::ids::{InstanceId, NameserverId};
-use ordain::domain::pool::threshold::Answer;
-use ordain::domain::service::instances::status::Health;
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::status::Outcome;
-use ordain::store::repo::outbox;
-use ordain::store::{Mode, Store, StoreError};
 use ordain::testing::{Spec, Wire, World};
 use ordain::transport::{Cx, Faked};
+use ordain_config::{NotificationDriver, Settings};
+use ordain_domain::ids::{InstanceId, NameserverId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::repo::outbox;
+use ordain_store::{Mode, Store, StoreError};
 use serde_json::{Value, json};
 
 use self::client::{Client, Pending, Request};

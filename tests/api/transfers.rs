@@ -1,7 +1,7 @@
 //! `/v2/zones/tasks/transfer_requests` and `…/transfer_accepts`: transferring zones between projects.
 
-use ordain::domain::zone::status::Outcome;
 use ordain::testing::Wire;
+use ordain_domain::zone::status::Outcome;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::updates::ApplyUpdate;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::rdata::RData;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::zone::update::{Operation, Update};
-use ordain::store::Mode;
 use ordain::testing::Wire;
 use ordain::transport::Cx;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::zone::update::{Operation, Update};
+use ordain_store::Mode;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

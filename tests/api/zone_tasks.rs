@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::tasks::{CreateImport, RunTasks};
-use ordain::domain::auth::identity::Identity;
-use ordain::domain::ids::{ProjectId, TaskId};
-use ordain::domain::page::Scope;
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::task::{Task, TaskKind, TaskStatus};
-use ordain::store::StoreError;
-use ordain::store::repo::tasks;
 use ordain::testing::{Spec, Wire, World};
 use ordain::transport::Cx;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::{ProjectId, TaskId};
+use ordain_domain::page::Scope;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::task::{Task, TaskKind, TaskStatus};
+use ordain_store::StoreError;
+use ordain_store::repo::tasks;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,14 +1,14 @@
 //! `/v2/zones`: operations, validation, listing and errors.
 
 use ordain::actors::worker::api::PublishZone;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::ids::{NameserverId, PoolId, ProjectId};
-use ordain::domain::pool::threshold::Answer;
-use ordain::domain::zone::status::Outcome;
-use ordain::store::StoreError;
-use ordain::store::repo::ownership::shares;
-use ordain::store::repo::{nameserver_states, pools};
 use ordain::testing::Wire;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{NameserverId, PoolId, ProjectId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::StoreError;
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::{nameserver_states, pools};
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordain::config::TaskName;
 use ordain::testing::{Failure, ServerBehaviour, World, run};
+use ordain_config::TaskName;
 use serde_json::json;
 
 use crate::support::alias::{APEX, AliasZone, TARGET};

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::apply::{Change, Options, apply};
-use ordain::actors::central::pools::{catalog, recheck};
-use ordain::config::files::pool_file;
-use ordain::domain::ids::PoolId;
+use ordain::internal::actors::central::pools::apply::{Change, Options, apply};
+use ordain::internal::actors::central::pools::{catalog, recheck};
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
+use ordain_config::files::pool_file;
+use ordain_domain::ids::PoolId;
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use ordain::testing::chaos::{Mutant, Report, play, play_on_hosts};
+use crate::suites::chaos::{Mutant, Report, play, play_on_hosts};
 
 /// Default number of seeds.
 pub(crate) const SEEDS: u64 = 4;

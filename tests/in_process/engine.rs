@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use ordain::store::{Connections, Store, StoreError, Value};
+use ordain_store::{Connections, Store, StoreError, Value};
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, StatementStatus, params_from_iter};
 use tempfile::TempDir;

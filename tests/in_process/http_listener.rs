@@ -5,19 +5,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain::actors::api::api::FrontEnd as _;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::tasks::{ExportPart, ReadExport};
 use ordain::actors::central::api::zones::FindZones;
-use ordain::config::Settings;
-use ordain::domain::auth::policy::{Policy, PolicyInForce};
-use ordain::domain::page::Page;
-use ordain::http::{
+use ordain::internal::actors::api::FrontEnd as _;
+use ordain::internal::http::{
     Api, ApiDependencies, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer, ServerHandle,
 };
-use ordain::remote::neutron::Neutron;
-use ordain::telemetry::Telemetry;
 use ordain::transport::{Fake, Faked, InProcess, run_threaded};
+use ordain_config::Settings;
+use ordain_domain::auth::policy::{Policy, PolicyInForce};
+use ordain_domain::page::Page;
+use ordain_remote::neutron::Neutron;
+use ordain_runtime::telemetry::Telemetry;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;

@@ -7,19 +7,19 @@ use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::SweepServiceStatuses;
 use ordain::actors::central::api::zones::PurgeZones;
-use ordain::actors::central::pools::apply::{Options, apply};
-use ordain::config::TaskName;
-use ordain::config::files::pool_file::TargetSpec;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::pool::Target;
-use ordain::domain::service::periodic::shard::Shard;
-use ordain::domain::service::periodic::shard_lease::ShardLease;
-use ordain::domain::service::periodic::tick::Tick;
-use ordain::store::repo::pools;
+use ordain::internal::actors::central::pools::apply::{Options, apply};
 use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
 use ordain::transport::Cx;
+use ordain_config::TaskName;
+use ordain_config::files::pool_file::TargetSpec;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::Target;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
+use ordain_store::repo::pools;
 use serde_json::json;
 
 fn name(text: &str) -> Name {
@@ -294,8 +294,8 @@ fn rebuilt_name_server_gets_all_zones() {
             world.zone_becomes(&zone.id, "ACTIVE").await?;
             world.nameserver(1).remove_zone(&name(&zone.name));
         }
-        let pool = ordain::domain::ids::PoolId::DEFAULT;
-        assert_eq!(ordain::actors::central::pools::recheck::recheck(world.store(), pool).await?, 2);
+        let pool = ordain_domain::ids::PoolId::DEFAULT;
+        assert_eq!(ordain::internal::actors::central::pools::recheck::recheck(world.store(), pool).await?, 2);
         for zone in &zones {
             world.zone_becomes(&zone.id, "ACTIVE").await?;
             assert!(world.nameserver(1).has_zone(&name(&zone.name)));
@@ -311,7 +311,7 @@ fn rebuilt_name_server_gets_all_zones() {
             options: target.options,
             tsigkey_id: target.tsigkey_id,
         };
-        let mut specs = ordain::config::files::pool_file::parse("- name: default")?;
+        let mut specs = ordain_config::files::pool_file::parse("- name: default")?;
         specs[0].targets = found.map(|pool| pool.targets.into_iter().map(spec).collect());
         apply(world.store(), world.clock(), &specs, Options::default()).await?;
         let are_there = async || -> Result<(), Failure> {
@@ -345,14 +345,14 @@ fn deleted_zones_are_purged_days_later() {
         world.api().delete_zone(&zone.id).await?;
         world.zone_vanishes(&zone.id).await?;
         let rows = async || -> Result<usize, Failure> {
-            let before = ordain::domain::time::Timestamp::from_micros(i64::MAX);
+            let before = ordain_domain::time::Timestamp::from_micros(i64::MAX);
             let all = Shard::FIRST..=Shard::LAST;
             let gone = world
                 .store()
                 .read(|tx| {
                     let ranges = [all.clone()];
                     Box::pin(
-                        async move { ordain::store::repo::zones::purgeable(tx, before, &ranges, 10).await },
+                        async move { ordain_store::repo::zones::purgeable(tx, before, &ranges, 10).await },
                     )
                 })
                 .await?;
@@ -418,11 +418,11 @@ fn transfers_work_after_journal_trim() {
         let zone = world.api().create_zone("example.org.").await?;
         world.api().create_recordset(&zone.id, "old.example.org.", "A", &["192.0.2.1"]).await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
-        let id: ordain::domain::ids::ZoneId = zone.id.parse()?;
+        let id: ordain_domain::ids::ZoneId = zone.id.parse()?;
         let lines = async || -> Result<usize, Failure> {
-            let first = ordain::domain::zone::generation::Generation::NEVER;
+            let first = ordain_domain::zone::generation::Generation::NEVER;
             let read =
-                world.store().read(|tx| Box::pin(ordain::store::repo::journal::since(tx, id, first))).await?;
+                world.store().read(|tx| Box::pin(ordain_store::repo::journal::since(tx, id, first))).await?;
             Ok(read.len())
         };
         assert!(lines().await? > 0);

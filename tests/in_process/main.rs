@@ -26,6 +26,13 @@ mod services;
 mod shared_world;
 mod sink;
 mod store_sqlite;
+#[path = "../suites"]
+#[allow(dead_code, reason = "each program uses only a part of the suites")]
+mod suites {
+    pub(crate) mod chaos;
+    pub(crate) mod store;
+    pub(crate) mod transport;
+}
 #[path = "../support/mod.rs"]
 mod support;
 mod transport_suite;
@@ -39,9 +46,8 @@ mod world_time;
 
 /// Tests that run only in `scripts/test --full`.
 mod slow {
-    use ordain::testing::chaos::{Mutant, Repair, play, play_without};
-
     use crate::chaos::{SEEDS, assert_no_violations, first_failure};
+    use crate::suites::chaos::{Mutant, Repair, play, play_without};
 
     /// Every mutant must be caught within this many seeds.
     const CAUGHT_WITHIN: u64 = 60;

@@ -1,10 +1,10 @@
 //! A zone that contains its pool's name servers gets their addresses, or a warning.
 
-use ordain::config::files::pool_file;
-use ordain::domain::dns::name::Name;
-use ordain::domain::ids::PoolId;
-use ordain::domain::zone::update::Operation;
 use ordain::testing::{Failure, RecordType, Spec, Status, World, run};
+use ordain_config::files::pool_file;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::PoolId;
+use ordain_domain::zone::update::Operation;
 use serde_json::{Value, json};
 
 use crate::alarms::problems;

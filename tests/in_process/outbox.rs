@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::outbox::EmitExists;
-use ordain::config::{BrokerUrl, NotificationDriver, TaskName};
-use ordain::domain::service::periodic::shard::Shard;
-use ordain::domain::service::periodic::shard_lease::ShardLease;
-use ordain::store::repo::outbox;
-use ordain::store::{Store, StoreError};
 use ordain::testing::{Spec, World, run};
 use ordain::transport::Cx;
+use ordain_config::{BrokerUrl, NotificationDriver, TaskName};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_store::repo::outbox;
+use ordain_store::{Store, StoreError};
 use serde_json::Value;
 
 async fn waiting(store: &Store) -> usize {

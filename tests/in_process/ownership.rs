@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::zone::update::Operation;
 use ordain::testing::{ApiClient, Failure, RecordType, Spec, World, run};
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::update::Operation;
 use serde_json::{Value, json};
 
 use crate::support::changes::{delete, upsert};

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::apply::{Change, Notices, Options, PoolUpdateError, apply};
-use ordain::config::files::pool_file::{self, PoolSpec};
-use ordain::domain::dns::record_type::RecordType as ZoneType;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::ids::{NsRecordId, PoolId, ZoneId};
-use ordain::domain::pool::{self, Pool};
-use ordain::domain::time::Timestamp;
-use ordain::store::StoreError;
-use ordain::store::repo::{outbox, pool_work, pools, recordsets, zones};
+use ordain::internal::actors::central::pools::apply::{Change, Notices, Options, PoolUpdateError, apply};
 use ordain::testing::{Failure, Spec, World, run};
+use ordain_config::files::pool_file::{self, PoolSpec};
+use ordain_domain::dns::record_type::RecordType as ZoneType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{NsRecordId, PoolId, ZoneId};
+use ordain_domain::pool::{self, Pool};
+use ordain_domain::time::Timestamp;
+use ordain_store::StoreError;
+use ordain_store::repo::{outbox, pool_work, pools, recordsets, zones};
 use serde_json::json;
 
 use crate::support::client::Client as _;
@@ -289,9 +289,9 @@ fn invalid_pool_file_changes_nothing() {
 #[test]
 fn first_pool_without_id_becomes_default() {
     run(async {
-        let store = ordain::store::Store::open("sqlite::memory:").await?;
+        let store = ordain_store::Store::open("sqlite::memory:").await?;
         store.migrate().await?;
-        let clock = ordain::clock::Clock::system();
+        let clock = ordain_runtime::clock::Clock::system();
         let text = "[{ name: first }, { name: second }]";
         let changes = apply(&store, clock, &specs(text), Options::default()).await?;
         let ids: Vec<_> =
@@ -340,7 +340,7 @@ fn producer_finishes_interrupted_pool_update() {
 #[test]
 fn interrupted_pool_update_resumes_at_cursor() {
     run(async {
-        let unlimited = |config: &mut ordain::config::Settings| config.central.quotas.zones = -1;
+        let unlimited = |config: &mut ordain_config::Settings| config.central.quotas.zones = -1;
         let world = World::start(Spec::all_in_one().configured(unlimited)).await?;
         let mut ids = Vec::new();
         for number in 0..120 {
@@ -378,8 +378,8 @@ fn interrupted_pool_update_resumes_at_cursor() {
 fn pool_file_changes_emit_notifications() {
     run(async {
         let world = World::start(Spec::held()).await?;
-        let mut config = ordain::config::Settings::default().notifications;
-        config.driver = ordain::config::NotificationDriver::Log;
+        let mut config = ordain_config::Settings::default().notifications;
+        config.driver = ordain_config::NotificationDriver::Log;
         let notices = Notices::new(&config, "host1");
         let options = Options { delete_absent: true, notices, ..Options::default() };
         let second = format!(

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::recheck::{recheck, retransfer};
-use ordain::config::TaskName;
-use ordain::dns::fake_server::ServerBehaviour;
-use ordain::domain::dns::name::Name;
-use ordain::domain::ids::PoolId;
+use ordain::internal::actors::central::pools::recheck::{recheck, retransfer};
+use ordain::internal::dns::fake_server::ServerBehaviour;
 use ordain::testing::{Failure, Spec, World, run};
+use ordain_config::TaskName;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::PoolId;
 use serde_json::json;
 
 use crate::support::client::Client as _;

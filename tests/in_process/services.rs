@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordain::actors::api::api::{Api, Describe, Readmit, Traffic, Withdraw};
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat as Beat;
-use ordain::actors::heartbeat::Heartbeat;
-use ordain::domain::service::instances::status::Health;
+use ordain::internal::actors::api::{Api, Describe, Readmit, Traffic, Withdraw};
+use ordain::internal::actors::heartbeat::Heartbeat;
+use ordain::internal::transport::Executor;
 use ordain::testing::{Failure, Spec, World, run};
-use ordain::transport::{Cx, Executor, Fake, InProcess, TransportExt as _, run_paused};
+use ordain::transport::{Cx, Fake, InProcess, TransportExt as _, run_paused};
+use ordain_domain::service::instances::status::Health;
 use tokio_util::sync::CancellationToken;
 
 use crate::support::client::Client as _;
@@ -135,15 +136,15 @@ fn drained_services_show_stopped() {
         world.until("five services UP", async || Ok(statuses(&world).await? == all("UP"))).await?;
         let store = world.store().clone();
         world.drain().await;
-        let filter = ordain::domain::page::ServiceFilter::default();
-        let page = ordain::domain::page::PageRequest {
+        let filter = ordain_domain::page::ServiceFilter::default();
+        let page = ordain_domain::page::PageRequest {
             limit: 100,
             marker: None,
-            sort_key: ordain::domain::page::ServiceSortKey::ServiceName,
-            direction: ordain::domain::page::Direction::Ascending,
+            sort_key: ordain_domain::page::ServiceSortKey::ServiceName,
+            direction: ordain_domain::page::Direction::Ascending,
         };
         let rows =
-            store.read(|tx| Box::pin(ordain::store::repo::admin::statuses::find(tx, &filter, &page))).await?;
+            store.read(|tx| Box::pin(ordain_store::repo::admin::statuses::find(tx, &filter, &page))).await?;
         assert_eq!(rows.items.len(), 5);
         assert!(rows.items.iter().all(|row| row.health.as_str() == "STOPPED"), "{rows:?}");
         Ok(())

@@ -4,11 +4,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use hickory_proto::op::{Message, Query};
-use ordain::domain::dns::host_port::HostPort;
 use ordain::testing::{
     Failure, Method, RecordType, ResponseCode, ServerBehaviour, SharedWorld, Spec, Status, World, conforms,
     run,
 };
+use ordain_domain::dns::host_port::HostPort;
 use rlimit::Resource;
 use serde_json::json;
 use tokio::net::UdpSocket;

@@ -6,12 +6,13 @@ use std::time::Duration;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::sink::ApplyResources;
-use ordain::actors::central::{CentralDependencies, CentralService};
 use ordain::actors::sink::{Change, Handler, Handlers, Malformed, Notification, Target};
-use ordain::config::{HandlerConfig, Settings};
-use ordain::domain::auth::policy::{Policy, PolicyInForce};
+use ordain::internal::actors::central::{CentralDependencies, CentralService};
+use ordain::internal::transport::Handle as _;
 use ordain::testing::{Failure, Spec, World, run};
-use ordain::transport::{Cx, FaultCode, Handle as _};
+use ordain::transport::{Cx, FaultCode};
+use ordain_config::{HandlerConfig, Settings};
+use ordain_domain::auth::policy::{Policy, PolicyInForce};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use serde_json::{Value, json};
@@ -77,7 +78,7 @@ impl Cloud {
     }
 }
 
-fn templates(texts: &[&str]) -> Vec<ordain::domain::sink::Template> {
+fn templates(texts: &[&str]) -> Vec<ordain_domain::sink::Template> {
     texts.iter().map(|text| text.parse().unwrap()).collect()
 }
 

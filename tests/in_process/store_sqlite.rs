@@ -5,12 +5,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use ordain::domain::ids::TaskId;
-use ordain::domain::time::Timestamp;
-use ordain::store::repo::{idempotency, imports};
-use ordain::store::suite::{Bench, Rig};
-use ordain::store::{Connections, Mode, Store, StoreError};
+use ordain_domain::ids::TaskId;
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::{idempotency, imports};
+use ordain_store::{Connections, Mode, Store, StoreError};
 use tokio::time::Instant;
+
+use crate::suites::store::{Bench, Rig};
 
 async fn open(path: &Path) -> Store {
     Store::open(&format!("sqlite:{}", path.display())).await.unwrap()
@@ -33,8 +34,8 @@ async fn in_a_file() -> Bench {
     )
 }
 
-ordain::store_suite!(sqlite_in_memory, Rig::new(in_memory));
-ordain::store_suite!(sqlite_in_a_file, Rig::new(in_a_file));
+crate::store_suite!(sqlite_in_memory, Rig::new(in_memory));
+crate::store_suite!(sqlite_in_a_file, Rig::new(in_a_file));
 
 #[tokio::test]
 async fn in_memory_databases_are_isolated() {

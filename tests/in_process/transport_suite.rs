@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain::transport::suite::Rig;
 use ordain::transport::{Chaos, ChaosPlan, InProcess, Transport};
+
+use crate::suites::transport::Rig;
 
 fn typed() -> Arc<dyn Transport> {
     Arc::new(InProcess::typed())
@@ -14,10 +15,10 @@ fn through_codec() -> Arc<dyn Transport> {
     Arc::new(InProcess::through_codec())
 }
 
-ordain::transport_suite!(in_process_typed, Rig::paused(|| async { typed() }));
-ordain::transport_suite!(in_process_through_codec, Rig::paused(|| async { through_codec() }));
-ordain::transport_suite!(in_process_typed_on_threads, Rig::threaded(|| async { typed() }));
-ordain::transport_suite!(in_process_through_codec_on_threads, Rig::threaded(|| async { through_codec() }));
+crate::transport_suite!(in_process_typed, Rig::paused(|| async { typed() }));
+crate::transport_suite!(in_process_through_codec, Rig::paused(|| async { through_codec() }));
+crate::transport_suite!(in_process_typed_on_threads, Rig::threaded(|| async { typed() }));
+crate::transport_suite!(in_process_through_codec_on_threads, Rig::threaded(|| async { through_codec() }));
 
 /// Delays every message but loses none. Tests that do not depend on arrival order must still pass.
 fn late() -> Arc<dyn Transport> {
@@ -25,7 +26,7 @@ fn late() -> Arc<dyn Transport> {
     Chaos::over(through_codec(), 7, plan)
 }
 
-ordain::transport_suite!(@points in_process_late, Rig::paused(|| async { late() });
+crate::transport_suite!(@points in_process_late, Rig::paused(|| async { late() });
     calls: a_call_resolves_to_its_reply, a_fault_arrives_as_it_was_raised, the_context_travels_along,
         a_call_resolves_by_its_deadline, expired_work_is_refused_undone,
         dropping_the_call_does_not_cancel_the_work, without_an_instance_it_fails_at_once,

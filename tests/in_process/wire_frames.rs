@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ordain::domain::auth::identity::{Identity, TokenScope};
-use ordain::domain::ids::{ProjectId, RequestId};
-use ordain::transport::suite::probe::{Probe, ProbeState, Renamed, Renaming, routes};
-use ordain::transport::{
-    Cx, Executor, Fault, FaultCode, Host, HostConfig, InProcess, Message, OnceKey, Parcel, Payload,
-    SchemaCeilings, Service, Transport, Want, codec, frame, run_paused,
+use ordain::internal::transport::probe::{Probe, ProbeState, Renamed, Renaming, routes};
+use ordain::internal::transport::{
+    Executor, Host, HostConfig, OnceKey, Parcel, Payload, SchemaCeilings, Want, codec, frame,
 };
+use ordain::transport::{Cx, Fault, FaultCode, InProcess, Message, Service, Transport, run_paused};
+use ordain_domain::auth::identity::{Identity, TokenScope};
+use ordain_domain::ids::{ProjectId, RequestId};
 
 /// Header schema 1 with every field set, and `renamed` in schema 2.
 const REQUEST: &str = "\

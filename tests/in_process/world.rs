@@ -2,9 +2,9 @@
 
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::zone::status::Outcome;
 use ordain::testing::{ApiError, Failure, RecordType, Spec, Status, World, run};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::zone::status::Outcome;
 use serde_json::json;
 
 use crate::support::client::{Client as _, Scope as _};

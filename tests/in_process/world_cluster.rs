@@ -2,9 +2,9 @@
 
 use std::net::TcpStream;
 
-use ordain::domain::dns::host_port::HostPort;
 use ordain::testing::ServiceName::{Api, Central, Mdns, Producer, Worker};
 use ordain::testing::{ApiError, Failure, RecordType, Spec, Status, Wire, World, run};
+use ordain_domain::dns::host_port::HostPort;
 
 use crate::support::client::Client as _;
 use crate::support::dns::answer;

@@ -17,6 +17,11 @@ fn in_project(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
+/// A file of the tour, which is below `src/` unless its path starts at the project's root.
+fn source_file(path: &str) -> PathBuf {
+    Some(in_project("src").join(path)).filter(|file| file.exists()).unwrap_or_else(|| in_project(path))
+}
+
 fn tour() -> String {
     std::fs::read_to_string(in_project("docs/internals/tour.md")).unwrap()
 }
@@ -31,7 +36,7 @@ fn step(line: &str) -> Option<Step<'_>> {
 /// The code of a step's function after its first line. It ends at the brace that has the indentation of that line, as
 /// rustfmt writes it. `None` if the file is missing or does not define the function.
 fn body(step: &Step<'_>) -> Option<String> {
-    let text = std::fs::read_to_string(in_project("src").join(step.file)).ok()?;
+    let text = std::fs::read_to_string(source_file(step.file)).ok()?;
     let name = step.function;
     let openings = [format!("fn {name}("), format!("fn {name}<"), format!("impl {name} for ")];
     let mut lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
@@ -57,7 +62,7 @@ fn errors(page: &str) -> Vec<String> {
             found.push(format!("step {number} is out of order"));
         }
         if body(step).is_none() {
-            found.push(format!("step {number}: src/{} does not define {function}", step.file));
+            found.push(format!("step {number}: {} does not define {function}", step.file));
         }
         if let Some(caller) = step.caller {
             let code = steps.iter().find(|other| other.number == caller).and_then(body);
@@ -85,7 +90,7 @@ fn one_step_has_the_insert_statement() {
 fn paths_in_the_text_exist() {
     let page = tour();
     for path in page.split('`').filter(|text| text.ends_with(".rs")) {
-        assert!(in_project("src").join(path).exists() || in_project(path).exists(), "{path} does not exist");
+        assert!(source_file(path).exists(), "{path} does not exist");
     }
 }
 
@@ -93,6 +98,6 @@ fn paths_in_the_text_exist() {
 fn empty_and_wrong_tables_are_detected() {
     assert_eq!(errors("| Step | File |\n|--:|---|\n"), ["no table has a step with a direct call"]);
     let page = "| 1 | `main.rs` | `main` | the system |\n| 2 | `main.rs` | `absent` | 1 |\n";
-    let expected = ["step 2: src/main.rs does not define absent", "step 2: step 1 does not call absent"];
+    let expected = ["step 2: main.rs does not define absent", "step 2: step 1 does not call absent"];
     assert_eq!(errors(page), expected);
 }

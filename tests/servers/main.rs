@@ -9,5 +9,12 @@ mod compat;
 mod nameservers;
 mod postgres;
 mod standalone;
+#[path = "../suites"]
+#[allow(dead_code, reason = "each program uses only a part of the suites")]
+mod suites {
+    pub(crate) mod drivers;
+    pub(crate) mod store;
+    pub(crate) mod transport;
+}
 #[path = "../support/mod.rs"]
 mod support;

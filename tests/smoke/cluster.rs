@@ -6,7 +6,7 @@ use std::slice;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 
 use crate::support::bind::{Bind, pool_of};

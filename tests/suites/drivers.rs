@@ -6,12 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
+use ordain::testing::Failure;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
 use tokio::net::TcpListener;
-
-use super::Failure;
-use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
 
 /// How long a driver with a short timeout may take to give up.
 const GIVE_UP_LIMIT: Duration = Duration::from_secs(30);
@@ -19,7 +18,7 @@ const CONCURRENT_ZONES: usize = 12;
 
 /// One of two configurations of a target, which differ in the masters that its zones are transferred from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Masters {
+pub(crate) enum Masters {
     /// The configuration with which zones are created.
     First,
     /// The configuration after the operator has changed the masters.
@@ -27,8 +26,7 @@ pub enum Masters {
 }
 
 /// A server under test, observed without the driver.
-#[expect(async_fn_in_trait, reason = "the suite runs on one thread")]
-pub trait Fixture {
+pub(crate) trait Fixture {
     /// Builds a new driver for the server.
     fn driver(&self, masters: Masters) -> Arc<dyn Backend>;
 
@@ -49,7 +47,7 @@ pub trait Fixture {
 ///
 /// # Errors
 /// Describes the first case that fails.
-pub async fn check(fixture: &impl Fixture) -> Result<(), Failure> {
+pub(crate) async fn check(fixture: &impl Fixture) -> Result<(), Failure> {
     for name in
         ["plain.example.", "Mixed-Case.Example.", "_tcp.under_score.example.", "2.0.192.in-addr.arpa."]
     {

@@ -1,6 +1,6 @@
 //! A check of `/v2/changes` that runs on each database.
 
-use ordain::store::Store;
+use ordain_store::Store;
 use serde_json::json;
 
 use super::client::{Client as _, Scope as _};

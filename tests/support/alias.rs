@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordain::config::Settings;
 use ordain::testing::{ApiClient, RecordType, World};
+use ordain_config::Settings;
 use serde_json::{Value, json};
 
 use super::changes::upsert;

@@ -12,9 +12,9 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
+use ordain::internal::dns::client::{PollAnswer, SocketExchange, poll_serial};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 use super::ports::free_port;
 use super::wait::{LIMIT, pause_since};

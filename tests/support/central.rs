@@ -6,25 +6,23 @@ use std::sync::Arc;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::CreateRecordset;
 use ordain::actors::central::api::zones::CreateZone;
-use ordain::actors::central::{CentralDependencies, CentralService};
 use ordain::actors::worker::api::{PublishZone, Worker};
-use ordain::clock::Clock;
-use ordain::config::{CentralConfig, Settings};
-use ordain::domain::auth::identity::Identity;
-use ordain::domain::auth::policy::{Policy, PolicyInForce};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::ids::{NsRecordId, PoolId, ProjectId, ZoneId};
-use ordain::domain::pool::{NsRecord, Pool};
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::{Zone, ZoneKind};
-use ordain::store::repo::pools;
-use ordain::store::repo::zones;
-use ordain::store::{Store, StoreError};
-use ordain::transport::{
-    Cx, Executor, Fake, Faked, Fault, Host, HostConfig, Service as _, ServiceRef, Serving, Transport,
-    TransportExt as _,
-};
+use ordain::internal::actors::central::{CentralDependencies, CentralService};
+use ordain::internal::transport::{Executor, Host, HostConfig, Serving};
+use ordain::transport::{Cx, Fake, Faked, Fault, Service as _, ServiceRef, Transport, TransportExt as _};
+use ordain_config::{CentralConfig, Settings};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::policy::{Policy, PolicyInForce};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{NsRecordId, PoolId, ProjectId, ZoneId};
+use ordain_domain::pool::{NsRecord, Pool};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::pools;
+use ordain_store::repo::zones;
+use ordain_store::{Store, StoreError};
 
 use super::wait::LIMIT;
 

@@ -9,7 +9,7 @@ use std::borrow::Borrow;
 use std::panic::Location;
 
 use futures::future::LocalBoxFuture;
-use ordain::http::LocalApi;
+use ordain::internal::http::LocalApi;
 use ordain::testing::ApiClient;
 use serde_json::Value;
 

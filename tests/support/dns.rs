@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
-use ordain::dns::client::{DnsRequest, Exchange as _, SocketExchange};
-use ordain::domain::dns::host_port::HostPort;
+use ordain::internal::dns::client::{DnsRequest, Exchange as _, SocketExchange};
+use ordain_domain::dns::host_port::HostPort;
 
 /// How long to wait for one answer.
 const LIMIT: Duration = Duration::from_secs(5);

@@ -5,8 +5,8 @@
 
 use std::ops::Range;
 
-use ordain::domain::ids::{PoolId, ZoneId};
-use ordain::store::{Dialect, Store, StoreError, Value};
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_store::{Dialect, Store, StoreError, Value};
 use uuid::Uuid;
 
 /// A recordsets of an ordinary zone, which makes ten recordsets in all.

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 
 use super::dns::answer;
 use super::part::{Part, Surroundings, program};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordain::config::TaskName;
 use ordain::testing::Spec;
+use ordain_config::TaskName;
 
 /// Like [`Spec::all_in_one`], without the loops that run every second and would take most of such a test's time. The
 /// change feed and the check of other processes' leases have their own tests.

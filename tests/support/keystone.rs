@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ordain::clock::Clock;
+use ordain_runtime::clock::Clock;
 use ring::hmac;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ordain::clock::Clock;
+use ordain_runtime::clock::Clock;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use rustls::pki_types::pem::PemObject as _;

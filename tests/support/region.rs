@@ -22,9 +22,9 @@ use coordinator::cluster::{
     Call, Link as _, Operation, OperationOutcome, Peer, Remote, Request, Response, Status,
 };
 use coordinator::{Client, Coordinator as _, LockName, Terms};
-use ordain::config::designate::Needs;
-use ordain::config::load::Sources;
-use ordain::deployment::cluster::network;
+use ordain::internal::deployment::cluster::network;
+use ordain_config::designate::Needs;
+use ordain_config::load::Sources;
 use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;

@@ -28,7 +28,10 @@ impl Reply {
         Self { status, text, body, log: None, headers, request: request.summary(), message_field }
     }
 
-    pub(super) fn local(request: &Request, sent: Result<ordain::http::Reply, impl fmt::Display>) -> Self {
+    pub(super) fn local(
+        request: &Request,
+        sent: Result<ordain::internal::http::Reply, impl fmt::Display>,
+    ) -> Self {
         let reply = sent.unwrap_or_else(|error| panic!("{}: {error}", request.summary()));
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         let headers = reply.headers.iter().map(|(name, value)| (name.to_string(), text(value.as_bytes())));

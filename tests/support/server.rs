@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

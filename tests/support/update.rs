@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use ordain::clock::Clock;
-use ordain::dns::tsig::{Key, SignedBy};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_runtime::clock::Clock;
 use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;

@@ -8,11 +8,9 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use lapin::{Channel, Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::{
-    Amqp, Cx, Executor, Fault, Handle, Host, HostConfig, RetryPolicy, Service, ServiceRef, Serving,
-    Transport, run_threaded,
-};
+use ordain::internal::transport::{Amqp, Executor, Handle, Host, HostConfig, RetryPolicy, Serving};
+use ordain::transport::{Cx, Fault, Service, ServiceRef, Transport, run_threaded};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::updates::ApplyUpdate;
-use ordain::actors::central::pools::apply::{Options, apply};
-use ordain::config::files::pool_file;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::read_stored;
-use ordain::domain::zone::update::{Operation, Update};
+use ordain::internal::actors::central::pools::apply::{Options, apply};
 use ordain::testing::{ApiClient, Failure, World};
 use ordain::transport::Cx;
+use ordain_config::files::pool_file;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::zone::update::{Operation, Update};
 use serde_json::{Value, json};
 
 use super::client::{Client, Pending, Scope as _};

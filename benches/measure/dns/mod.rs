@@ -35,7 +35,7 @@ async fn beside_bind(table: &mut Table) {
     seed::zone(&seed::database(folder.path()).await, ORIGIN, RECORDS, false).await;
     let begun = Instant::now();
     server.start_again();
-    let bind = ordain::domain::dns::host_port::HostPort::new("127.0.0.1", binds[0].dns().port());
+    let bind = ordain_domain::dns::host_port::HostPort::new("127.0.0.1", binds[0].dns().port());
     while answer(&bind, ORIGIN, RecordType::SOA, false).await.is_err() {
         assert!(begun.elapsed() < LIMIT, "the zone does not reach BIND\n{}", server.log());
         sleep(Duration::from_millis(10)).await;

@@ -31,7 +31,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::join_all;
 use hickory_proto::rr::RecordType;
-use ordain::domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard::Shard;
 use rand::seq::IndexedRandom as _;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout};

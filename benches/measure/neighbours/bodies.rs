@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::name::Name;
 use serde_json::{Map, Value, json};
 
 use super::scene::Scene;

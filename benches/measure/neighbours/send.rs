@@ -5,9 +5,9 @@ use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::sync::Arc;
 
 use hickory_proto::rr::RecordType;
-use ordain::clock::Clock;
-use ordain::dns::tsig::{Key, SignedBy};
-use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_runtime::clock::Clock;
 
 use crate::floods::query;
 use crate::support::wait::LIMIT;

@@ -77,12 +77,12 @@ const PER_HOST: [&str; 4] =
 
 /// What a configuration's text has said, beyond the values in its fields.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Written {
+pub struct Written {
     /// The compared keys that are not at their defaults, with their values as TOML. `None` if a program has built the
     /// settings. Defaults are left out, so that a release can add a key without differing from the previous release.
     values: Option<BTreeMap<String, String>>,
     /// The text leaves `[auth] strategy` at its default.
-    pub(crate) lacks_strategy: bool,
+    pub lacks_strategy: bool,
     /// The text is Designate's.
     pub(super) is_designate: bool,
 }
@@ -118,13 +118,13 @@ impl Written {
     }
 
     /// The values that the instances of `service` must agree on.
-    pub(crate) fn of_service(&self, service: &str) -> Option<BTreeMap<String, String>> {
+    pub fn of_service(&self, service: &str) -> Option<BTreeMap<String, String>> {
         let (_, keys) = COMPARED.iter().find(|(name, _)| *name == service)?;
         self.select(keys)
     }
 
     /// The values that all processes must agree on.
-    pub(crate) fn of_all_services(&self) -> Option<BTreeMap<String, String>> {
+    pub fn of_all_services(&self) -> Option<BTreeMap<String, String>> {
         self.select(&COMMON)
     }
 
@@ -159,7 +159,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::config::{Settings, lines};
+    use crate::Settings;
+    use crate::settings::lines;
 
     #[test]
     fn every_listed_key_exists_and_holds_no_secret() {

@@ -13,7 +13,7 @@ pub mod files;
 pub mod load;
 mod mdns;
 mod messaging;
-pub(crate) mod parse;
+pub mod parse;
 mod process;
 mod producer;
 mod settings;
@@ -60,7 +60,6 @@ pub use storage::secrets::{SecretKey, SecretsConfig};
 pub use worker::{WorkerConfig, XfrConfig};
 
 pub use self::files::{policy_file, pool_file, pool_text};
-#[doc(hidden)]
 pub use self::parse::setting::listen_address;
 
 /// Formats validation errors, one per line.

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use ::config::{Config as Layers, Environment, File, FileFormat};
 use serde_json::Value;
 
-use crate::config::designate::Needs;
-use crate::config::parse::reader::read_tree;
-use crate::config::{Settings, ValidationError, format_errors};
+use crate::designate::Needs;
+use crate::parse::reader::read_tree;
+use crate::{Settings, ValidationError, format_errors};
 
 /// Only the API logs in to Keystone.
 const KEYSTONE_CREDENTIALS: [&str; 2] =
@@ -154,7 +154,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::config::DatabaseUrl;
+    use crate::DatabaseUrl;
 
     #[test]
     fn syntax_error_omits_source_line() {

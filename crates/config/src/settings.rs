@@ -80,7 +80,7 @@ pub struct Settings {
     /// The state folder of mdns if `[coordinator] state_path` is unset. No key sets it; the binary takes it from systemd.
     pub mdns_state_path: Option<PathBuf>,
     /// What other processes compare with their own configuration.
-    pub(crate) written: Written,
+    pub written: Written,
 }
 
 impl Settings {
@@ -162,11 +162,11 @@ impl Settings {
     }
 
     /// True if no other process can be a part of this deployment, which takes a broker, or Raft and PostgreSQL.
-    pub(crate) fn is_single_process(&self) -> bool {
+    pub fn is_single_process(&self) -> bool {
         self.transport.kind != TransportKind::Amqp && !self.has_raft_and_postgres()
     }
 
-    pub(crate) fn has_raft_and_postgres(&self) -> bool {
+    pub fn has_raft_and_postgres(&self) -> bool {
         self.coordinator.kind == CoordinatorKind::Raft
             && matches!(self.database.url, DatabaseUrl::Postgres(_))
     }
@@ -205,7 +205,7 @@ fn read_pools(s: &mut Section<'_>) -> (Option<PathBuf>, Duration) {
     (file, s.get("check_interval", Duration::from_secs(3600), about))
 }
 
-fn lines(tree: Value) -> Vec<Line> {
+pub(crate) fn lines(tree: Value) -> Vec<Line> {
     read_tree(tree, Settings::read).1.lines
 }
 

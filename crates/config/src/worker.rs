@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::parse::network::Network;
-use crate::config::parse::section::section;
+use crate::parse::network::Network;
+use crate::parse::section::section;
 
 /// The port of DNS over TLS (RFC 7858).
 const TLS_PORT: u16 = 853;
@@ -97,7 +97,7 @@ section! {
 
 impl XfrConfig {
     /// True if `allow_masters` is unset, or has a block with this address.
-    pub(crate) fn lists_master(&self, address: IpAddr) -> bool {
+    pub fn lists_master(&self, address: IpAddr) -> bool {
         self.allow_masters.as_ref().is_none_or(|blocks| blocks.iter().any(|block| block.contains(address)))
     }
 }

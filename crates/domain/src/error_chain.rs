@@ -3,7 +3,7 @@
 use std::error::Error;
 
 /// Formats the error chain without repeating a cause.
-pub(crate) fn format_chain(error: &dyn Error) -> String {
+pub fn format_chain(error: &dyn Error) -> String {
     let (mut message, mut cause) = (error.to_string(), error.source());
     while let Some(error) = cause {
         let text = error.to_string();

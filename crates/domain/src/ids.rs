@@ -6,10 +6,21 @@
 use std::fmt;
 use std::str::FromStr;
 
+use schemars::{Schema, json_schema};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::json_schema::inline_schema;
 use super::time::Timestamp;
+
+/// The id in the examples of the API's description.
+pub const EXAMPLE_ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
+
+/// The JSON schema of an id that is a UUID.
+#[must_use]
+pub fn uuid_schema() -> Schema {
+    json_schema!({"type": "string", "format": "uuid", "examples": [EXAMPLE_ID]})
+}
 
 /// Generates a version 4 UUID from the thread-local RNG, because a system call would dominate the cost of most ids.
 fn random() -> Uuid {
@@ -54,6 +65,8 @@ macro_rules! uuid_ids {
                 self.0.as_hyphenated().fmt(f)
             }
         }
+
+        inline_schema!($name => uuid_schema());
     )+};
 }
 
@@ -139,6 +152,8 @@ impl PoolId {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProjectId(String);
 
+inline_schema!(ProjectId => json_schema!({"type": "string", "examples": ["4335d1f0f2a44d5c8dd6bcb3e1e0d3bb"]}));
+
 impl ProjectId {
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
@@ -161,7 +176,7 @@ impl fmt::Display for ProjectId {
 pub struct RequestId(Uuid);
 
 impl RequestId {
-    pub(crate) const fn of(uuid: Uuid) -> Self {
+    pub const fn of(uuid: Uuid) -> Self {
         Self(uuid)
     }
 

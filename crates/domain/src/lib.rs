@@ -5,17 +5,17 @@
 pub mod auth;
 pub mod dns;
 pub mod dnssec;
-pub(crate) mod error_chain;
+pub mod error_chain;
 pub mod ids;
+mod json_schema;
 pub mod page;
 pub mod pool;
 pub mod rng;
 pub mod service;
 pub mod sink;
-#[doc(hidden)]
 pub mod suggestion;
 pub mod tenancy;
 pub mod time;
-pub(crate) mod url;
+pub mod url;
 pub mod violation;
 pub mod zone;

@@ -8,21 +8,21 @@ use uuid::Uuid;
 /// A page ends with the item that reaches this size, whatever its `limit`.
 const PAGE_BYTES: usize = 4 << 20;
 /// What a recordset takes in a response apart from its records, at the least.
-pub(crate) const MIN_ITEM_BYTES: usize = 512;
+pub const MIN_ITEM_BYTES: usize = 512;
 /// More recordsets than this never fit a page.
-pub(crate) const MAX_ITEMS: u64 = (PAGE_BYTES / MIN_ITEM_BYTES) as u64;
+pub const MAX_ITEMS: u64 = (PAGE_BYTES / MIN_ITEM_BYTES) as u64;
 /// A page of at most this many items is not cut, because the limits on one item bound it.
-pub(crate) const FEW_ITEMS: u64 = 32;
+pub const FEW_ITEMS: u64 = 32;
 /// A page with more bytes of records than this is large, however few its items are.
 const MAX_SMALL_BYTES: usize = 256 << 10;
 
 /// Whether a page with records of these sizes is large.
-pub(crate) fn is_large(sizes: impl IntoIterator<Item = usize>) -> bool {
+pub fn is_large(sizes: impl IntoIterator<Item = usize>) -> bool {
     sizes.into_iter().sum::<usize>() > MAX_SMALL_BYTES
 }
 
 /// The number of items with which a page reaches its budget of bytes, or `None` if it does not reach it.
-pub(crate) fn cut(sizes: impl IntoIterator<Item = usize>) -> Option<usize> {
+pub fn cut(sizes: impl IntoIterator<Item = usize>) -> Option<usize> {
     let mut bytes = 0;
     let last = sizes.into_iter().position(|size| {
         bytes += size;
@@ -60,10 +60,10 @@ pub struct Page<T> {
 
 /// A page that may have ended at its budget of bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BoundedPage<T> {
-    pub(crate) page: Page<T>,
+pub struct BoundedPage<T> {
+    pub page: Page<T>,
     /// More items may follow, although the page has fewer than its `limit`.
-    pub(crate) is_cut: bool,
+    pub is_cut: bool,
 }
 
 impl<T> From<Page<T>> for BoundedPage<T> {

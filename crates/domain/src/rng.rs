@@ -64,7 +64,7 @@ impl RngCore for RngHandle {
 
 /// The deterministic RNG of a single-threaded simulation.
 #[cfg(feature = "testing")]
-pub(crate) mod seeded {
+pub mod seeded {
     use std::cell::RefCell;
 
     use rand::SeedableRng as _;
@@ -74,7 +74,7 @@ pub(crate) mod seeded {
         static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
     }
 
-    pub(crate) fn is_set() -> bool {
+    pub fn is_set() -> bool {
         SEEDED.with_borrow(Option::is_some)
     }
 
@@ -83,7 +83,7 @@ pub(crate) mod seeded {
     }
 
     /// Seeds this thread's RNG. `None` restores the OS-seeded one.
-    pub(crate) fn seed(seed: Option<u64>) {
+    pub fn seed(seed: Option<u64>) {
         SEEDED.set(seed.map(StdRng::seed_from_u64));
     }
 }

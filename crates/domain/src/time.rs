@@ -20,7 +20,7 @@ impl Timestamp {
     }
 
     /// The time in UTC for a message, to the second.
-    pub(crate) fn to_text(self) -> String {
+    pub fn to_text(self) -> String {
         jiff::Timestamp::from_second(self.seconds()).unwrap_or_default().to_string()
     }
 

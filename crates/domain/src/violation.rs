@@ -36,13 +36,13 @@ const MAX_LISTED: usize = 1000;
 
 /// Bounds the violations of a request with many items. Each is a hundred times as large as the value that causes it.
 #[derive(Debug, Default)]
-pub(crate) struct ViolationBudget {
+pub struct ViolationBudget {
     used: usize,
 }
 
 impl ViolationBudget {
     /// Cuts one item's violations to those that still fit. The first always stays, so that every invalid item is named.
-    pub(crate) fn trim(&mut self, violations: &mut Vec<Violation>) {
+    pub fn trim(&mut self, violations: &mut Vec<Violation>) {
         violations.truncate(MAX_LISTED.saturating_sub(self.used).max(1));
         violations.shrink_to_fit();
         self.used += violations.len();

@@ -18,11 +18,11 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use ordain_domain::error_chain::format_chain;
 
 use super::proxy::{Connector, Proxies, is_https};
 pub use super::proxy_error::ProxyError;
 use super::tls::{ClientTls, Pem};
-use crate::domain::error_chain::format_chain;
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -122,15 +122,11 @@ impl HttpClient {
         )
     }
 
-    pub(crate) fn with_tls(tls: &ClientTls, timeout: Duration) -> Result<Self, TrustError> {
+    pub fn with_tls(tls: &ClientTls, timeout: Duration) -> Result<Self, TrustError> {
         Self::with_proxies(tls, timeout, Proxies::default())
     }
 
-    pub(crate) fn with_proxies(
-        tls: &ClientTls,
-        timeout: Duration,
-        proxies: Proxies,
-    ) -> Result<Self, TrustError> {
+    pub fn with_proxies(tls: &ClientTls, timeout: Duration, proxies: Proxies) -> Result<Self, TrustError> {
         let proxies = Arc::new(proxies);
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
@@ -199,7 +195,7 @@ impl HttpClient {
 /// Percent-encodes a path segment or query value (RFC 3986, section 2).
 #[must_use]
 pub fn encoded(text: &str) -> String {
-    crate::domain::url::encode(text).to_string()
+    ordain_domain::url::encode(text).to_string()
 }
 
 /// Includes the source chain, because hyper's top-level errors omit the cause.

@@ -6,9 +6,9 @@
 pub mod http;
 pub mod keystone;
 pub mod neutron;
-pub(crate) mod oidc;
-pub(crate) mod otlp;
+pub mod oidc;
+pub mod otlp;
 pub mod policy;
-pub(crate) mod proxy;
+pub mod proxy;
 mod proxy_error;
-pub(crate) mod tls;
+pub mod tls;

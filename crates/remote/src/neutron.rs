@@ -9,17 +9,17 @@
 use std::sync::{Arc, OnceLock};
 
 use futures::{StreamExt as _, TryStreamExt as _};
+use ordain_config::NeutronConfig;
+use ordain_domain::auth::credentials::Catalogue;
+use ordain_domain::ids::{FloatingIpId, ProjectId};
+use ordain_domain::zone::floating_ip::{Address, FloatingIp};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use serde::Deserialize;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
-use crate::config::NeutronConfig;
-use crate::domain::auth::credentials::Catalogue;
-use crate::domain::ids::{FloatingIpId, ProjectId};
-use crate::domain::zone::floating_ip::{Address, FloatingIp};
-use crate::sync::fair_limit::{FairLimit, Limits};
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// Neutron's service type in the catalogue.
 const SERVICE_TYPE: &str = "network";
@@ -277,8 +277,9 @@ fn read(item: Item, region: &Region, project: &ProjectId) -> Option<Option<Float
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::RegionUrl;
+
     use super::*;
-    use crate::config::RegionUrl;
 
     #[test]
     fn foreign_ip_is_skipped_and_malformed_ip_is_an_error() {
@@ -302,7 +303,7 @@ mod tests {
     #[tokio::test]
     async fn unknown_region_is_an_error() {
         let endpoints = vec![RegionUrl { region: "R1".into(), url: "http://127.0.0.1:1".into() }];
-        let config = NeutronConfig { endpoints, ..crate::config::Settings::default().neutron };
+        let config = NeutronConfig { endpoints, ..ordain_config::Settings::default().neutron };
         let neutron = Neutron::new(config, Handle::current()).unwrap();
         let caller = Asker { token: None, catalogue: Arc::default(), project: ProjectId::new("p") };
         let outcome = neutron.floating_ip(caller, "R9", FloatingIpId::random()).await;

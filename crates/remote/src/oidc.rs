@@ -16,16 +16,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use ordain_config::{OidcConfig, Settings};
+use ordain_domain::auth::oidc::claims::{ClaimError, Claims, Expected, User};
+use ordain_domain::url::encode;
+use ordain_runtime::clock::Clock;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use super::http::{HttpClient, HttpRequest, HttpResponse, TrustError};
 use super::proxy::Proxies;
 use super::tls::{ClientTls, Pem};
-use crate::clock::Clock;
-use crate::config::{OidcConfig, Settings};
-use crate::domain::auth::oidc::claims::{ClaimError, Claims, Expected, User};
-use crate::domain::url::encode;
 
 const MAX_RESPONSE_BYTES: usize = 1024 * 1024;
 const MAX_DESCRIPTION_CHARS: usize = 600;
@@ -33,16 +33,16 @@ const BASIC_METHOD: &str = "client_secret_basic";
 
 /// The configured identity provider.
 #[derive(Debug)]
-pub(crate) struct Provider {
-    pub(crate) config: OidcConfig,
+pub struct Provider {
+    pub config: OidcConfig,
     /// The console's address. It comes from the configuration, never from a request.
-    pub(crate) redirect_uri: String,
-    pub(crate) clock: Clock,
+    pub redirect_uri: String,
+    pub clock: Clock,
     http: HttpClient,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OidcError {
+pub enum OidcError {
     /// No response, or a server error.
     #[error("request to {url} failed: {reason}")]
     Unavailable { url: String, reason: String },
@@ -57,7 +57,7 @@ pub(crate) enum OidcError {
 
 /// The discovery document, as far as it is used.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Metadata {
+pub struct Metadata {
     issuer: String,
     authorization_endpoint: String,
     token_endpoint: String,
@@ -80,7 +80,7 @@ struct ErrorResponse {
 
 impl Provider {
     /// Returns `None` if single sign-on is off. Makes no request.
-    pub(crate) fn new(settings: &Settings, clock: Clock) -> Result<Option<Self>, TrustError> {
+    pub fn new(settings: &Settings, clock: Clock) -> Result<Option<Self>, TrustError> {
         let config = settings.auth.oidc.clone();
         if !config.is_on() {
             return Ok(None);
@@ -99,7 +99,7 @@ impl Provider {
     }
 
     /// Fetches and checks the discovery document.
-    pub(crate) async fn discover(&self) -> Result<Metadata, OidcError> {
+    pub async fn discover(&self) -> Result<Metadata, OidcError> {
         let issuer = &self.config.issuer;
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let HttpResponse { status, body, .. } =
@@ -125,7 +125,7 @@ impl Provider {
     }
 
     /// Returns the address at which the user signs in. The browser keeps `state` and `verifier` until it is back.
-    pub(crate) async fn authorization_url(&self, state: &str, verifier: &str) -> Result<String, OidcError> {
+    pub async fn authorization_url(&self, state: &str, verifier: &str) -> Result<String, OidcError> {
         let endpoint = self.discover().await?.authorization_endpoint;
         let query = form(&[
             ("response_type", "code"),
@@ -141,7 +141,7 @@ impl Provider {
     }
 
     /// Redeems an authorization code, and returns the user whom it stands for.
-    pub(crate) async fn user(&self, code: &str, verifier: &str) -> Result<User, OidcError> {
+    pub async fn user(&self, code: &str, verifier: &str) -> Result<User, OidcError> {
         let OidcConfig { issuer, client_id, groups_claim, .. } = &self.config;
         let metadata = self.discover().await?;
         let tokens = self.redeem(&metadata, code, verifier).await?;

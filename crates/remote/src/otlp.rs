@@ -11,12 +11,12 @@ use opentelemetry::KeyValue;
 use opentelemetry_otlp::{Protocol, RetryPolicy, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::SpanExporter as _;
+use ordain_config::TracesConfig;
+use ordain_runtime::health::Condition;
+use ordain_runtime::telemetry::traces::SpanQueue;
 use tokio_util::sync::CancellationToken;
 
 use super::http::{HttpClient, HttpRequest};
-use crate::config::TracesConfig;
-use crate::health::Condition;
-use crate::telemetry::traces::SpanQueue;
 
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_BATCH_SIZE: usize = 512;
@@ -24,11 +24,11 @@ const MAX_BATCH_SIZE: usize = 512;
 const BATCH_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(crate) struct Exporter(SpanExporter);
+pub struct Exporter(SpanExporter);
 
 impl Exporter {
     /// Returns `None` if no collector is configured. `host` identifies the process in its spans.
-    pub(crate) fn new(config: &TracesConfig, host: &str) -> Result<Option<Self>, String> {
+    pub fn new(config: &TracesConfig, host: &str) -> Result<Option<Self>, String> {
         let Some(endpoint) = &config.endpoint else { return Ok(None) };
         let client =
             HttpClient::new(config.ca_file.as_deref(), EXPORT_TIMEOUT).map_err(|error| error.to_string())?;
@@ -52,7 +52,7 @@ impl Exporter {
     }
 
     /// Exports spans until `stop` is cancelled, and then those that are still queued.
-    pub(crate) async fn run(self, mut queue: SpanQueue, stop: CancellationToken) {
+    pub async fn run(self, mut queue: SpanQueue, stop: CancellationToken) {
         loop {
             let mut batch = Vec::new();
             tokio::select! {

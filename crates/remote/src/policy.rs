@@ -13,18 +13,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use ordain_config::{PolicyConfig, QuestionForm};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, PolicyInForce, Question, RemoteResult, Target};
+use ordain_runtime::sync::bounded::Bounded;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::http::{HttpClient, HttpError, HttpRequest, TrustError, encoded};
-use crate::config::{PolicyConfig, QuestionForm};
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, PolicyInForce, Question, RemoteResult, Target};
-use crate::sync::bounded::Bounded;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);
@@ -108,7 +108,7 @@ impl PolicyEnforcer {
     }
 
     /// Returns a warning for each role that no rule can depend on.
-    pub(crate) fn role_warnings(&self, roles: &[String]) -> Vec<String> {
+    pub fn role_warnings(&self, roles: &[String]) -> Vec<String> {
         self.policy.load().role_warnings(roles)
     }
 
@@ -116,7 +116,7 @@ impl PolicyEnforcer {
     ///
     /// # Errors
     /// Returns the remote check to pass to [`Self::ask`] before trying again.
-    pub(crate) fn judge(
+    pub fn judge(
         &self,
         rule: Rule,
         caller: &Identity,
@@ -145,7 +145,7 @@ impl PolicyEnforcer {
     }
 
     /// Restarts the lifetime of cached results, for the request that has just waited for them.
-    pub(crate) fn renew(&self, questions: &[Question]) {
+    pub fn renew(&self, questions: &[Question]) {
         let Some(remote) = &self.remote else { return };
         let (until, mut cache) = (Instant::now() + CACHE_TTL, remote.cache.lock());
         for question in questions {
@@ -235,9 +235,10 @@ fn encode_check(question: &Question, form: QuestionForm) -> (&'static str, Bytes
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::Settings;
+    use ordain_domain::auth::policy::Policy;
+
     use super::*;
-    use crate::config::Settings;
-    use crate::domain::auth::policy::Policy;
 
     #[tokio::test(start_paused = true)]
     async fn result_outlasts_the_other_queries_of_its_request() {

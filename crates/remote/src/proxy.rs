@@ -23,7 +23,7 @@ use super::http::{HttpError, failed};
 
 /// The proxy variables, with the meaning that Python's `requests` gives them. The default uses no proxy.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Proxies {
+pub struct Proxies {
     http: Option<Variable>,
     https: Option<Variable>,
     no_proxy: String,
@@ -37,7 +37,7 @@ struct Variable {
 }
 
 impl Proxies {
-    pub(crate) fn from_environment() -> Self {
+    pub fn from_environment() -> Self {
         Self::read(|name| std::env::var(name).ok())
     }
 

@@ -16,7 +16,6 @@ const MAX_HEADER_CHARS: usize = 300;
 
 /// A response that did not come from the API.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ProxyError {
     pub status: StatusCode,
     request: String,

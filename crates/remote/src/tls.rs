@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ordain_runtime::tls::{self, any_version};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::WebPkiSupportedAlgorithms;
@@ -16,18 +17,17 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use super::http::TrustError;
-use crate::tls::{self, any_version};
 
 /// Certificates or a key.
 #[derive(Clone)]
-pub(crate) enum Pem {
+pub enum Pem {
     File(PathBuf),
     /// With the name of the option that holds the text.
     Text(&'static str, String),
 }
 
 impl Pem {
-    pub(crate) fn file(path: &Path) -> Self {
+    pub fn file(path: &Path) -> Self {
         Self::File(path.to_owned())
     }
 
@@ -57,18 +57,18 @@ impl fmt::Debug for Pem {
 
 /// The certificates and the key of a TLS client.
 #[derive(Debug, Clone)]
-pub(crate) struct ClientTls {
+pub struct ClientTls {
     /// The CA file, or `None` for the system roots.
-    pub(crate) authorities: Option<Pem>,
+    pub authorities: Option<Pem>,
     /// Also accept a server that presents one of the CA file's own certificates, whatever its name, dates and version.
     /// Appliances and NSD use self-signed certificates that fail the usual checks.
-    pub(crate) pinned: bool,
+    pub pinned: bool,
     /// The client's certificate and key.
-    pub(crate) identity: Option<(Pem, Pem)>,
+    pub identity: Option<(Pem, Pem)>,
 }
 
 impl ClientTls {
-    pub(crate) fn load(&self) -> Result<ClientConfig, TrustError> {
+    pub fn load(&self) -> Result<ClientConfig, TrustError> {
         let source =
             &self.authorities.as_ref().map_or_else(|| String::from("the system store"), Pem::to_string);
         let mut roots = RootCertStore::empty();

@@ -8,9 +8,8 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
+use ordain_domain::time::Timestamp;
 use tokio::time::Instant;
-
-use crate::domain::time::Timestamp;
 
 /// A source of wall-clock time. Cheap to copy.
 #[derive(Debug, Clone, Copy)]
@@ -18,19 +17,21 @@ pub struct Clock(Source, Option<Shift>);
 
 /// The time that a test has skipped. Copies share it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Shift(&'static AtomicI64);
+pub struct Shift(&'static AtomicI64);
 
-impl Shift {
+impl Default for Shift {
     /// Leaks 8 bytes, so that a clock stays `Copy`.
-    pub(crate) fn new() -> Self {
+    fn default() -> Self {
         Self(Box::leak(Box::default()))
     }
+}
 
-    pub(crate) fn add(self, time: Duration) {
+impl Shift {
+    pub fn add(self, time: Duration) {
         self.0.fetch_add(micros(time), Ordering::SeqCst);
     }
 
-    pub(crate) fn clear(self) {
+    pub fn clear(self) {
         self.0.store(0, Ordering::SeqCst);
     }
 }
@@ -80,12 +81,12 @@ impl Clock {
         (Self(Source::Manual(current), None), Hand(current))
     }
 
-    pub(crate) const fn is_system(&self) -> bool {
+    pub const fn is_system(&self) -> bool {
         matches!(self, Self(Source::System, None))
     }
 
     /// Returns a clock that is ahead of this one by `shift`.
-    pub(crate) const fn shifted(self, shift: Shift) -> Self {
+    pub const fn shifted(self, shift: Shift) -> Self {
         Self(self.0, Some(shift))
     }
 

@@ -10,13 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ordain_domain::service::problems::own_host::{CopyState, DnsState};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::domain::service::problems::own_host::{CopyState, DnsState};
-
 /// The reason of a condition that has not been checked yet.
-pub(crate) const STARTING: &str = "starting";
+pub const STARTING: &str = "starting";
 /// Interval at which a persisting failure is logged again.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of distinct failure reasons remembered for rate limiting.
@@ -107,12 +106,12 @@ impl Health {
     }
 
     /// Like [`Self::is_missing`], but false for a condition that has not been checked yet.
-    pub(crate) fn has_failed(&self, name: &str) -> bool {
+    pub fn has_failed(&self, name: &str) -> bool {
         self.0.parts.lock().get(name).is_some_and(|part| part.complaint.outage.is_some())
     }
 
     /// Returns the conditions that have failed for at least `time`, with their reasons.
-    pub(crate) fn failing_for(&self, time: Duration) -> Vec<(&'static str, String)> {
+    pub fn failing_for(&self, time: Duration) -> Vec<(&'static str, String)> {
         let lasts =
             |part: &Part| part.complaint.outage.as_ref().is_some_and(|outage| outage.since.elapsed() >= time);
         let parts = self.0.parts.lock();
@@ -124,7 +123,7 @@ impl Health {
     }
 
     /// Records that the name server has just read the changes in its database.
-    pub(crate) fn confirm_dns_data(&self, may_lack_zones: bool) {
+    pub fn confirm_dns_data(&self, may_lack_zones: bool) {
         let mut dns = self.0.dns.lock();
         let dns = dns.get_or_insert_default();
         dns.read_at = Some(Instant::now());
@@ -132,22 +131,22 @@ impl Health {
     }
 
     /// True if queries should come here.
-    pub(crate) fn serves_zones(&self) -> bool {
+    pub fn serves_zones(&self) -> bool {
         self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.may_lack_zones)
     }
 
-    pub(crate) fn set_local_copy(&self, state: Option<CopyState>) {
+    pub fn set_local_copy(&self, state: Option<CopyState>) {
         self.0.dns.lock().get_or_insert_default().local_copy = state.map(|state| (state, Instant::now()));
     }
 
-    pub(crate) fn set_dns_answers(&self, answers: bool) {
+    pub fn set_dns_answers(&self, answers: bool) {
         if let Some(dns) = self.0.dns.lock().as_mut() {
             dns.answers = answers;
         }
     }
 
     /// The state of the name server, unless the process has none, or it has no data yet.
-    pub(crate) fn dns(&self) -> Option<DnsState> {
+    pub fn dns(&self) -> Option<DnsState> {
         let Dns { answers, read_at, local_copy, .. } = (*self.0.dns.lock())?;
         let local_copy = local_copy.map(|(state, at)| CopyState {
             age_seconds: state.age_seconds + at.elapsed().as_secs(),

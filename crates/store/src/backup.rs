@@ -23,7 +23,6 @@ pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
 }
 
 /// Like [`backup_sqlite`]. `finish` may add to the backup before it gets its name.
-#[doc(hidden)]
 pub fn backup_sqlite_with(
     database: &Path,
     file: &Path,

@@ -26,13 +26,13 @@ const POSTGRES_INDEXES: &str = "SELECT c.oid::regclass::text AS name, pg_get_ind
 /// A bulk load in progress. [`Self::end`] must precede the commit.
 #[must_use]
 #[derive(Debug)]
-pub(crate) struct BulkLoad {
+pub struct BulkLoad {
     /// The statements that create the dropped indexes.
     indexes: Vec<String>,
 }
 
 impl BulkLoad {
-    pub(crate) async fn begin(tx: &mut dyn Tx) -> Result<Self, StoreError> {
+    pub async fn begin(tx: &mut dyn Tx) -> Result<Self, StoreError> {
         let setting = match tx.dialect() {
             // 128 MiB, for the indexes on random ids.
             Dialect::Sqlite => "PRAGMA cache_size = -131072",
@@ -45,7 +45,7 @@ impl BulkLoad {
 
     /// Call this after any deletes, whose cascades need the indexes. On PostgreSQL, it blocks readers of zones and
     /// recordsets until the transaction ends.
-    pub(crate) async fn drop_indexes(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+    pub async fn drop_indexes(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         let list = match tx.dialect() {
             Dialect::Sqlite => SQLITE_INDEXES,
             Dialect::Postgres => POSTGRES_INDEXES,
@@ -58,7 +58,7 @@ impl BulkLoad {
     }
 
     /// Builds the indexes, and gives the planner statistics about the new rows.
-    pub(crate) async fn end(self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+    pub async fn end(self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         if tx.dialect() == Dialect::Sqlite {
             // A sort that exceeds the cache size then continues in a temporary file.
             tx.run("PRAGMA temp_store = FILE", args![]).await?;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
+use ordain_domain::ids::ZoneId;
 use rusqlite::{Connection, OpenFlags, Row};
 use uuid::Uuid;
 
 use super::repo::dnssec::State;
 use super::sqlite_file::{Unused, has_table, other};
-use crate::domain::ids::ZoneId;
 
 /// The tables whose rows give access, each with its name for people and the expression that names a row.
 const ACCESS_TABLES: [(&str, &str, &str); 4] = [
@@ -28,35 +28,35 @@ const ACCESS_TABLES: [(&str, &str, &str); 4] = [
 ];
 
 #[derive(Debug, Default)]
-pub(crate) struct Contents {
-    pub(crate) zones: BTreeMap<ZoneId, StoredZone>,
+pub struct Contents {
+    pub zones: BTreeMap<ZoneId, StoredZone>,
     /// For each kind of thing that gives access, the names by id.
-    pub(crate) access: BTreeMap<&'static str, BTreeMap<Uuid, String>>,
+    pub access: BTreeMap<&'static str, BTreeMap<Uuid, String>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct StoredZone {
-    pub(crate) name: String,
-    pub(crate) project: Option<String>,
-    pub(crate) generation: i64,
-    pub(crate) serial: u32,
+pub struct StoredZone {
+    pub name: String,
+    pub project: Option<String>,
+    pub generation: i64,
+    pub serial: u32,
     /// In microseconds.
-    pub(crate) created_at: i64,
-    pub(crate) signing: Option<State>,
+    pub created_at: i64,
+    pub signing: Option<State>,
     /// The name servers have other keys than these.
-    pub(crate) is_held: bool,
+    pub is_held: bool,
     /// The private keys as they are stored, by id.
-    pub(crate) secrets: Vec<(Uuid, String)>,
+    pub secrets: Vec<(Uuid, String)>,
 }
 
 impl Contents {
-    pub(crate) fn of_file(file: &Path) -> io::Result<Self> {
+    pub fn of_file(file: &Path) -> io::Result<Self> {
         let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY);
         connection.and_then(|connection| Self::read(&connection)).map_err(|error| other(&error))
     }
 
     /// `None` if the database is missing or cannot be read.
-    pub(crate) fn of_unused(database: &Unused) -> Option<Self> {
+    pub fn of_unused(database: &Unused) -> Option<Self> {
         Self::read(database.connection.as_ref()?).ok()
     }
 

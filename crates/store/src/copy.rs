@@ -20,8 +20,8 @@ const LARGE_ROWS_PER_PAGE: usize = 16;
 
 /// A table of the source. Its names are leaked, because [`Tx::insert_all`] takes static ones: a few KiB per copy.
 #[derive(Debug)]
-pub(crate) struct Table {
-    pub(crate) name: &'static str,
+pub struct Table {
+    pub name: &'static str,
     columns: &'static [&'static str],
     /// The primary key, or `rowid`.
     key: Vec<String>,
@@ -29,7 +29,7 @@ pub(crate) struct Table {
 }
 
 /// Lists the tables of a SQLite database, each after those that it references.
-pub(crate) async fn tables(source: &mut dyn Tx) -> Result<Vec<Table>, StoreError> {
+pub async fn tables(source: &mut dyn Tx) -> Result<Vec<Table>, StoreError> {
     let sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*' \
                AND name <> 'refinery_schema_history' ORDER BY name";
     let mut left = Vec::new();
@@ -65,17 +65,17 @@ fn names(rows: Vec<Row>) -> Result<Vec<String>, StoreError> {
 
 impl Table {
     /// True if `tx`, the source or the target, has no row in this table.
-    pub(crate) async fn is_empty_in(&self, tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    pub async fn is_empty_in(&self, tx: &mut dyn Tx) -> Result<bool, StoreError> {
         Ok(tx.row(format!("SELECT 1 AS n FROM {} LIMIT 1", self.name), args![]).await?.is_none())
     }
 
     /// Deletes this table's rows in the target.
-    pub(crate) async fn clear(&self, target: &mut dyn Tx) -> Result<(), StoreError> {
+    pub async fn clear(&self, target: &mut dyn Tx) -> Result<(), StoreError> {
         target.run(format!("DELETE FROM {}", self.name), args![]).await.map(drop)
     }
 
     /// Copies all rows and returns their number.
-    pub(crate) async fn copy(&self, source: &mut dyn Tx, target: &mut dyn Tx) -> Result<u64, StoreError> {
+    pub async fn copy(&self, source: &mut dyn Tx, target: &mut dyn Tx) -> Result<u64, StoreError> {
         let types = self.target_types(target).await?;
         let has_blobs = types.iter().any(|kind| kind == "bytea");
         let limit = if has_blobs { LARGE_ROWS_PER_PAGE } else { ROWS_PER_PAGE };

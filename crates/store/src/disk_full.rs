@@ -50,7 +50,7 @@ impl DiskFull {
     }
 }
 
-pub(crate) fn is_disk_full(error: &StoreError) -> bool {
+pub fn is_disk_full(error: &StoreError) -> bool {
     matches!(error, StoreError::Unavailable { reason } | StoreError::Unsettled { reason }
         if MESSAGES.iter().any(|message| reason.ends_with(message)))
 }

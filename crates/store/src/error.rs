@@ -86,7 +86,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    pub(crate) fn empty_replacement() -> Self {
+    pub fn empty_replacement() -> Self {
         Self::Unavailable { reason: String::from("it is empty, but this host has served zones") }
     }
 
@@ -112,11 +112,11 @@ impl StoreError {
     }
 
     /// The error of a read that was stopped at its request's deadline.
-    pub(crate) fn deadline_passed() -> Self {
+    pub fn deadline_passed() -> Self {
         Self::Unavailable { reason: "the request's deadline has passed".into() }
     }
 
-    pub(crate) fn corrupt(column: &str, reason: &(impl ToString + ?Sized)) -> Self {
+    pub fn corrupt(column: &str, reason: &(impl ToString + ?Sized)) -> Self {
         Self::Corrupt { column: column.to_owned(), reason: reason.to_string() }
     }
 }

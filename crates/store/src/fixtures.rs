@@ -1,23 +1,24 @@
 //! Fixtures for the store conformance tests.
+#![allow(clippy::unwrap_used, reason = "only tests call these")]
 
 use std::collections::BTreeMap;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{
     AlsoNotifyId, NameserverId, NsRecordId, PoolId, ProjectId, RecordsetId, TargetId, ZoneId,
 };
-use crate::domain::page::{Direction, PageRequest, Scope};
-use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::{Recordset, Source};
-use crate::domain::zone::status::{Action, Progress, Status};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_domain::page::{Direction, PageRequest, Scope};
+use ordain_domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::{Recordset, Source};
+use ordain_domain::zone::status::{Action, Progress, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
 
 /// A timestamp from microseconds.
 #[must_use]

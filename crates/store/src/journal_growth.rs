@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::domain::zone::journal_share::{GROWTH_BETWEEN_TRIMS, Usage};
+use ordain_domain::zone::journal_share::{GROWTH_BETWEEN_TRIMS, Usage};
 
 tokio::task_local! {
     static CURRENT: JournalGrowth;
@@ -14,7 +14,7 @@ tokio::task_local! {
 
 /// Clones share the count.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct JournalGrowth(Arc<AtomicU64>);
+pub struct JournalGrowth(Arc<AtomicU64>);
 
 impl JournalGrowth {
     /// Counts the entries that `work` adds.
@@ -22,11 +22,11 @@ impl JournalGrowth {
         CURRENT.scope(self.clone(), work)
     }
 
-    pub(crate) fn needs_trim(&self) -> bool {
+    pub fn needs_trim(&self) -> bool {
         self.0.load(Ordering::Relaxed) >= GROWTH_BETWEEN_TRIMS
     }
 
-    pub(crate) fn reset(&self) {
+    pub fn reset(&self) {
         self.0.store(0, Ordering::Relaxed);
     }
 }

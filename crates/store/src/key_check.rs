@@ -2,19 +2,20 @@
 //!
 //! Invariant: only [`admit`] writes, and only a key's first check value.
 
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+
 use super::repo::admin::secret_keys::{self, Comparison, Recorded};
-pub(crate) use super::repo::admin::secret_keys::{Disagreement, Role};
+pub use super::repo::admin::secret_keys::{Disagreement, Role};
 use super::repo::admin::secrets::describe;
 use super::repo::admin::stored_secrets::{self, Filter};
 use super::{Store, StoreError, Tx};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
 
 /// The schema version that added the check values.
 const CHECK_VALUES_SINCE: u32 = 23;
 
 /// Returns why a starting process must not serve. Otherwise a writer records its new keys.
-pub(crate) async fn admit(store: &Store, role: Role) -> Result<Option<Disagreement>, StoreError> {
+pub async fn admit(store: &Store, role: Role) -> Result<Option<Disagreement>, StoreError> {
     let comparison = store.read(|tx| {
         Box::pin(async move {
             let recorded = secret_keys::recorded(tx).await?;
@@ -29,7 +30,7 @@ pub(crate) async fn admit(store: &Store, role: Role) -> Result<Option<Disagreeme
 }
 
 /// Returns how an admitted process has come to disagree, by keys that others have recorded since.
-pub(crate) async fn recheck(store: &Store, role: Role) -> Result<Option<Disagreement>, StoreError> {
+pub async fn recheck(store: &Store, role: Role) -> Result<Option<Disagreement>, StoreError> {
     let found = store.read(|tx| {
         Box::pin(async move {
             let recorded = secret_keys::recorded(tx).await?;
@@ -44,22 +45,22 @@ pub(crate) async fn recheck(store: &Store, role: Role) -> Result<Option<Disagree
 
 /// Returns each problem that a central with these keys would have. Reads
 /// every secret, and changes nothing.
-pub(crate) async fn check_keys(store: &Store) -> Result<Vec<Finding>, StoreError> {
+pub async fn check_keys(store: &Store) -> Result<Vec<Finding>, StoreError> {
     let Secrets { problems, advice, .. } = unreadable_secrets(store).await?;
     Ok(problems.into_iter().chain(advice).collect())
 }
 
 /// What the keys can do with a database's secrets.
 #[derive(Debug)]
-pub(crate) struct Secrets {
-    pub(crate) count: usize,
+pub struct Secrets {
+    pub count: usize,
     /// Why a central would not start, or could not use a secret.
-    pub(crate) problems: Vec<Finding>,
+    pub problems: Vec<Finding>,
     advice: Option<Finding>,
 }
 
 /// Like [`check_keys`], but a secret in plain text is no problem.
-pub(crate) async fn unreadable_secrets(store: &Store) -> Result<Secrets, StoreError> {
+pub async fn unreadable_secrets(store: &Store) -> Result<Secrets, StoreError> {
     let has_check_values = store.schema_version().await? >= Some(CHECK_VALUES_SINCE);
     store.read(|tx| Box::pin(problems(tx, has_check_values))).await
 }
@@ -98,8 +99,8 @@ async fn problems(tx: &mut dyn Tx, has_check_values: bool) -> Result<Secrets, St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Vault;
-    use crate::store::value::args;
+    use crate::Vault;
+    use crate::value::args;
 
     fn vault(keys: &[(&str, u8)]) -> Vault {
         Vault::new(keys.iter().map(|(name, octet)| ((*name).to_owned(), [*octet; 32])))

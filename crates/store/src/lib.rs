@@ -6,34 +6,32 @@
 //! - `read` sees a single snapshot.
 
 mod backup;
-pub(crate) mod bulk;
+pub mod bulk;
 mod connections;
-pub(crate) mod contents;
-pub(crate) mod copy;
+pub mod contents;
+pub mod copy;
 mod disk_full;
 pub mod driver;
 mod error;
+#[cfg(any(test, feature = "testing"))]
+pub mod fixtures;
 mod journal_growth;
-pub(crate) mod key_check;
+pub mod key_check;
 mod lock_waits;
 mod merged;
 mod migrate;
 mod migration_files;
-pub(crate) mod replication;
-#[doc(hidden)]
+pub mod replication;
 pub mod repo;
-pub(crate) mod rights;
+pub mod rights;
 mod row;
 mod slow_writes;
-pub(crate) mod snapshot;
+pub mod snapshot;
 mod sql;
-pub(crate) mod sqlite_file;
-#[cfg(feature = "testing")]
-pub mod suite;
+pub mod sqlite_file;
 mod table;
 mod tenant_reads;
-mod value;
-#[doc(hidden)]
+pub mod value;
 pub mod vault;
 
 use std::any::Any;
@@ -43,6 +41,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_domain::rng;
+use ordain_domain::service::guards::fitness::{Activity, Permissions};
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::backoff::Backoff;
+use ordain_runtime::telemetry::metrics::Samples;
+use ordain_runtime::telemetry::operation;
 use rand::Rng as _;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
@@ -50,7 +55,7 @@ use tokio::time::timeout_at;
 pub use self::backup::{backup_sqlite, backup_sqlite_with};
 pub use self::connections::Connections;
 use self::disk_full::DiskFull;
-pub(crate) use self::disk_full::is_disk_full;
+pub use self::disk_full::is_disk_full;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
 use self::journal_growth::JournalGrowth;
@@ -60,13 +65,6 @@ use self::slow_writes::{SlowWrites, Timer};
 use self::tenant_reads::TenantReads;
 pub use self::value::Value;
 pub use self::vault::Vault;
-use crate::clock::Clock;
-use crate::domain::rng;
-use crate::domain::service::guards::fitness::{Activity, Permissions};
-use crate::domain::time::Timestamp;
-use crate::sync::backoff::Backoff;
-use crate::telemetry::metrics::Samples;
-use crate::telemetry::operation;
 
 /// Attempts per transaction before a conflict is returned to the caller.
 const MAX_ATTEMPTS: u32 = 20;
@@ -82,7 +80,7 @@ pub struct Store {
     tenant_reads: TenantReads,
     /// `None` for an engine with only one writer.
     lock_waits: Option<LockWaits>,
-    pub(crate) journal_growth: JournalGrowth,
+    pub journal_growth: JournalGrowth,
     /// What the process may do. `None` outside a deployment.
     permissions: Option<watch::Receiver<Permissions>>,
     /// The permission that this handle needs.
@@ -156,35 +154,35 @@ impl Store {
     }
 
     /// Returns a handle that begins no transaction while the process may not use its database.
-    pub(crate) fn with_permissions(self, permissions: watch::Receiver<Permissions>) -> Self {
+    pub fn with_permissions(self, permissions: watch::Receiver<Permissions>) -> Self {
         Self { permissions: Some(permissions), ..self }
     }
 
     /// Returns a handle for mdns, which also begins no transaction while the database is known to be away.
-    pub(crate) fn for_dns(self) -> Self {
+    pub fn for_dns(self) -> Self {
         Self { activity: Activity::DnsReads, ..self.with_own_pause() }
     }
 
     /// Returns a handle that is not paused together with this one.
-    pub(crate) fn with_own_pause(self) -> Self {
+    pub fn with_own_pause(self) -> Self {
         Self { is_paused: Arc::default(), ..self }
     }
 
-    pub(crate) fn set_paused(&self, is_paused: bool) {
+    pub fn set_paused(&self, is_paused: bool) {
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         self.is_paused.load(Ordering::Relaxed)
     }
 
     /// False while this handle begins no transaction.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         !self.is_paused() && self.allows(self.activity)
     }
 
     /// Waits until this handle begins no transaction.
-    pub(crate) async fn closed(&self) {
+    pub async fn closed(&self) {
         if let Some(mut permissions) = self.permissions.clone()
             && permissions.wait_for(|permissions| !permissions.allows(self.activity)).await.is_ok()
         {
@@ -193,25 +191,25 @@ impl Store {
         std::future::pending::<()>().await;
     }
 
-    pub(crate) const fn vault(&self) -> &Vault {
+    pub const fn vault(&self) -> &Vault {
         &self.vault
     }
 
-    pub(crate) const fn is_simulated(&self) -> bool {
+    pub const fn is_simulated(&self) -> bool {
         self.simulated_clock.is_some()
     }
 
-    pub(crate) fn allows(&self, activity: Activity) -> bool {
+    pub fn allows(&self, activity: Activity) -> bool {
         self.permissions.as_ref().is_none_or(|permissions| permissions.borrow().allows(activity))
     }
 
     #[cfg(feature = "testing")]
-    pub(crate) fn with_simulated_clock(self, clock: Clock) -> Self {
+    pub fn with_simulated_clock(self, clock: Clock) -> Self {
         Self { simulated_clock: Some(clock), ..self }
     }
 
     /// The time by the database's clock. That is `own` for a local file, and if a test has replaced the system's clock.
-    pub(crate) async fn time(&self, tx: &mut dyn Tx, own: Clock) -> Result<Timestamp, StoreError> {
+    pub async fn time(&self, tx: &mut dyn Tx, own: Clock) -> Result<Timestamp, StoreError> {
         match self.simulated_clock {
             Some(clock) => Ok(clock.now()),
             None if own.is_system() => repo::admin::statuses::now(tx, own.now()).await,
@@ -221,7 +219,7 @@ impl Store {
 
     /// Puts another driver in front of this store's.
     #[cfg(feature = "testing")]
-    pub(crate) fn wrap_driver<D: Driver>(self, wrap: impl FnOnce(Arc<dyn Driver>) -> D) -> Self {
+    pub fn wrap_driver<D: Driver>(self, wrap: impl FnOnce(Arc<dyn Driver>) -> D) -> Self {
         Self { driver: Arc::new(wrap(self.driver)), ..self }
     }
 
@@ -289,17 +287,17 @@ impl Store {
 
     /// Waits until a power cut cannot undo what earlier reads have returned. Call it before giving out something that
     /// must never go back, such as a zone's serial.
-    pub(crate) async fn wait_for_syncs(&self) {
+    pub async fn wait_for_syncs(&self) {
         self.driver.wait_for_syncs().await;
     }
 
     /// Reports the store's metrics.
-    pub(crate) fn collect(&self, samples: &mut Samples) {
+    pub fn collect(&self, samples: &mut Samples) {
         self.slow_writes.collect(samples);
     }
 
     /// True if the database runs in a server, which has a clock of its own.
-    pub(crate) fn is_remote(&self) -> bool {
+    pub fn is_remote(&self) -> bool {
         self.driver.is_remote()
     }
 

@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use ordain_runtime::sync::backoff::Backoff;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit, Ticket};
+use ordain_runtime::telemetry::operation;
 use tokio::time::{Instant, timeout};
 
 use super::{Connections, StoreError};
-use crate::sync::backoff::Backoff;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit, Ticket};
-use crate::telemetry::operation;
 
 /// Longer than an ordinary transaction holds a lock.
 const BRIEF_WAIT: Duration = Duration::from_millis(50);

@@ -22,7 +22,7 @@ const MAX_QUERY_ARGS: usize = 8;
 impl dyn Tx + '_ {
     /// Like [`Tx::query_all`], but queries with the same text may run as one, in the place of the first.
     /// A query must not use the alias `v`, which names the list of arguments.
-    pub(crate) async fn query_merged(
+    pub async fn query_merged(
         &mut self,
         queries: Vec<(Cow<'static, str>, Vec<Value>)>,
     ) -> Result<Vec<Vec<Row>>, StoreError> {
@@ -159,9 +159,10 @@ fn from_columns(sql: &str, kept: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::ids::ZoneId;
+
     use super::*;
-    use crate::domain::ids::ZoneId;
-    use crate::store::value::args;
+    use crate::value::args;
 
     #[test]
     fn updates_read_their_own_arguments_from_a_padded_list() {

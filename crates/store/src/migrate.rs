@@ -7,7 +7,7 @@
 //!
 //! Pending migrations share one transaction on SQLite, and in a new PostgreSQL database. A migration must give both
 //! engines the same names, and leave an empty database empty, because `ordain db copy` depends on both. A table
-//! that triggers fill belongs in `DERIVED_TABLES` of `store/copy.rs`, so that it is not copied.
+//! that triggers fill belongs in `DERIVED_TABLES` of `copy.rs`, so that it is not copied.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

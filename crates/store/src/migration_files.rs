@@ -15,8 +15,8 @@ macro_rules! files {
     ($($name:literal,)+) => {
         &[$(Files {
             name: $name,
-            sqlite: include_str!(concat!("../../migrations/sqlite/", $name, ".sql")),
-            postgres: include_str!(concat!("../../migrations/postgres/", $name, ".sql")),
+            sqlite: include_str!(concat!("../../../migrations/sqlite/", $name, ".sql")),
+            postgres: include_str!(concat!("../../../migrations/postgres/", $name, ".sql")),
         }),+]
     };
 }
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn list_has_the_files_of_both_engines_in_order() {
         for (engine, runner) in [("sqlite", sqlite_runner()), ("postgres", postgres_runner())] {
-            let folder = format!("{}/migrations/{engine}", env!("CARGO_MANIFEST_DIR"));
+            let folder = format!("{}/../../migrations/{engine}", env!("CARGO_MANIFEST_DIR"));
             let (found, runner) = (refinery_core::load_sql_migrations(&folder).unwrap(), runner.unwrap());
             assert_eq!(
                 std::fs::read_dir(folder).unwrap().count(),

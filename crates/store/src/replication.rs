@@ -1,7 +1,8 @@
 //! Reads the replication settings and the standbys of a PostgreSQL server. It needs no privilege.
 
+use ordain_domain::service::problems::replication::{Replication, Standby};
+
 use super::{Store, StoreError};
-use crate::domain::service::problems::replication::{Replication, Standby};
 
 const SETTINGS: &str = "SELECT pg_is_in_recovery() AS is_standby, \
     current_setting('synchronous_standby_names') AS names, current_setting('synchronous_commit') AS level";
@@ -18,7 +19,7 @@ const STANDBYS: &str = "SELECT r.application_name AS name, r.sync_state, t.is_to
     AND (current_setting('synchronous_standby_names') <> '' OR NOT t.is_tool) ORDER BY 1";
 
 /// Returns `None` if the server is a standby. Fails on SQLite.
-pub(crate) async fn of(store: &Store) -> Result<Option<Replication>, StoreError> {
+pub async fn of(store: &Store) -> Result<Option<Replication>, StoreError> {
     let read = store.read(|tx| {
         Box::pin(async move {
             Ok::<_, StoreError>((tx.row(SETTINGS, Vec::new()).await?, tx.rows(STANDBYS, Vec::new()).await?))

@@ -4,13 +4,13 @@ use super::{Store, StoreError};
 
 /// The privileges of the connected role. The tables are those of the owner of the schema history.
 #[derive(Debug)]
-pub(crate) struct Rights {
-    pub(crate) role: String,
-    pub(crate) encoding: String,
+pub struct Rights {
+    pub role: String,
+    pub encoding: String,
     /// It may create tables and alter the existing ones.
-    pub(crate) may_migrate: bool,
-    pub(crate) unreadable_tables: Vec<String>,
-    pub(crate) unwritable_tables: Vec<String>,
+    pub may_migrate: bool,
+    pub unreadable_tables: Vec<String>,
+    pub unwritable_tables: Vec<String>,
 }
 
 const ROLE: &str = "SELECT current_user::text AS role, current_setting('server_encoding') AS encoding, \
@@ -24,7 +24,7 @@ const TABLES: &str = "SELECT t.relname::text AS name, pg_has_role(t.relowner, 'U
 
 impl Rights {
     /// Fails on SQLite.
-    pub(crate) async fn of(store: &Store) -> Result<Self, StoreError> {
+    pub async fn of(store: &Store) -> Result<Self, StoreError> {
         let (role, tables) = store
             .read(|tx| {
                 Box::pin(async move {
@@ -59,18 +59,18 @@ const OLDEST_TESTED: i64 = 15;
 
 /// A major version, such as 15.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ServerVersion(i64);
+pub struct ServerVersion(i64);
 
 impl ServerVersion {
     /// Fails on SQLite.
-    pub(crate) async fn of(store: &Store) -> Result<Self, StoreError> {
+    pub async fn of(store: &Store) -> Result<Self, StoreError> {
         const SQL: &str = "SELECT current_setting('server_version_num')::bigint / 10000 AS major";
         let row = store.read(|tx| Box::pin(tx.row(SQL, Vec::new()))).await?;
         Ok(Self(row.ok_or_else(|| StoreError::corrupt("major", "no row"))?.int("major")?))
     }
 
     /// The problem and its remedy, if Ordain cannot run on this version.
-    pub(crate) fn refusal(self) -> Option<(String, String)> {
+    pub fn refusal(self) -> Option<(String, String)> {
         (self.0 < OLDEST_USABLE).then(|| {
             let problem = format!("PostgreSQL {} is too old for Ordain", self.0);
             (problem, format!("upgrade it to version {OLDEST_TESTED} or later"))
@@ -78,7 +78,7 @@ impl ServerVersion {
     }
 
     /// A remark on a version that is older than those on which Ordain is tested.
-    pub(crate) fn remark(self) -> Option<String> {
+    pub fn remark(self) -> Option<String> {
         (self.0 < OLDEST_TESTED).then(|| {
             format!("PostgreSQL {} is not tested; Ordain supports version {OLDEST_TESTED} and later", self.0)
         })

@@ -4,16 +4,16 @@
 
 use std::sync::Arc;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use super::error::StoreError;
 use super::value::Value;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
 
 /// A result row. Every getter fails with [`StoreError::Corrupt`] if the column is missing or has the wrong type.
 /// Getters that do not return an `Option` also reject NULL.

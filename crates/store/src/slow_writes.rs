@@ -6,11 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ordain_runtime::telemetry::metrics::Samples;
+use ordain_runtime::telemetry::operation;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::telemetry::metrics::Samples;
-use crate::telemetry::operation;
 
 const THRESHOLD: Duration = Duration::from_secs(1);
 
@@ -55,7 +54,7 @@ mod tests {
     use tokio::time::{sleep, timeout};
 
     use super::*;
-    use crate::store::{Store, StoreError};
+    use crate::{Store, StoreError};
 
     #[tokio::test(start_paused = true)]
     async fn slow_transaction_is_counted_however_it_ends_and_its_successor_is_not() {

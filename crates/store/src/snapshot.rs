@@ -12,7 +12,7 @@ use super::{Connections, Store, StoreError};
 
 /// The bytes of a database file. Unlike a backup, it is neither durable nor marked.
 #[derive(Clone)]
-pub(crate) struct Snapshot(Arc<[u8]>);
+pub struct Snapshot(Arc<[u8]>);
 
 impl fmt::Debug for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -21,7 +21,7 @@ impl fmt::Debug for Snapshot {
 }
 
 impl Snapshot {
-    pub(crate) async fn of(store: &Store) -> Result<Self, StoreError> {
+    pub async fn of(store: &Store) -> Result<Self, StoreError> {
         if store.is_remote() {
             return Err(failed("only a SQLite database has snapshots"));
         }
@@ -33,12 +33,7 @@ impl Snapshot {
 
     /// Opens a new database with these contents and the keys of `like`. It is in a directory below `parent`, which is
     /// deleted with the store.
-    pub(crate) async fn open(
-        &self,
-        like: &Store,
-        parent: &Path,
-        limits: Connections,
-    ) -> Result<Store, StoreError> {
+    pub async fn open(&self, like: &Store, parent: &Path, limits: Connections) -> Result<Store, StoreError> {
         let directory = tempfile::Builder::new().prefix("ordain-").tempdir_in(parent).map_err(failed)?;
         let file = directory.path().join("memory.db");
         tokio::fs::write(&file, Arc::clone(&self.0)).await.map_err(failed)?;

@@ -5,11 +5,12 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use ordain_domain::dns::name_pattern::split_at_wildcards;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::page::Scope;
+
 use super::driver::Dialect;
 use super::value::Value;
-use crate::domain::dns::name_pattern::split_at_wildcards;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::page::Scope;
 
 /// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
 const MAX_ARGS: usize = 32_000;

@@ -30,7 +30,7 @@ fn is_damage(error: &rusqlite::Error) -> bool {
 }
 
 /// Returns an error unless the file is a whole and undamaged SQLite database.
-pub(crate) fn check(file: &Path) -> io::Result<()> {
+pub fn check(file: &Path) -> io::Result<()> {
     let size = File::open(file)?.metadata()?.len();
     let read = || {
         let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
@@ -49,7 +49,7 @@ pub(crate) fn check(file: &Path) -> io::Result<()> {
 
 /// A database that no other process uses, and that none can use until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Unused {
+pub struct Unused {
     path: PathBuf,
     /// `None` if the database is missing or damaged.
     pub(super) connection: Option<Connection>,
@@ -57,7 +57,7 @@ pub(crate) struct Unused {
 
 impl Unused {
     /// Fails with [`io::ErrorKind::ResourceBusy`] if another process has the database open.
-    pub(crate) fn lock(path: &Path) -> io::Result<Self> {
+    pub fn lock(path: &Path) -> io::Result<Self> {
         if !path.try_exists()? {
             return Ok(Self { path: std::path::absolute(path)?, connection: None });
         }
@@ -80,13 +80,13 @@ impl Unused {
         Ok(Self { path, connection })
     }
 
-    pub(crate) fn folder(&self) -> &Path {
+    pub fn folder(&self) -> &Path {
         self.path.parent().unwrap_or(&self.path)
     }
 
     /// Puts `new`, a file on the same file system, in the database's place. Returns the old database's new name, which
     /// ends in `suffix`.
-    pub(crate) fn replace(self, new: &Path, suffix: &str) -> io::Result<Option<PathBuf>> {
+    pub fn replace(self, new: &Path, suffix: &str) -> io::Result<Option<PathBuf>> {
         let exists = self.path.try_exists()?;
         // A restore by root must not leave a file that the service cannot open.
         let owner = if exists { self.path.metadata()? } else { self.folder().metadata()? };

@@ -6,11 +6,11 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
+use ordain_runtime::telemetry::operation::Tenant;
 use tokio::time::Instant;
 
 use super::{Connections, StoreError};
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
-use crate::telemetry::operation::Tenant;
 
 #[derive(Debug, Clone)]
 pub(super) struct TenantReads {
@@ -48,11 +48,11 @@ mod tests {
     use std::future::pending;
 
     use futures::poll;
+    use ordain_domain::ids::ProjectId;
+    use ordain_runtime::telemetry::operation;
 
     use super::*;
-    use crate::domain::ids::ProjectId;
-    use crate::store::Store;
-    use crate::telemetry::operation;
+    use crate::Store;
 
     const DEADLINE: Duration = Duration::from_secs(10);
 

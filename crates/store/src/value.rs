@@ -3,20 +3,20 @@
 //! Invariants: an engine returns a value either unchanged or in its storage form, such as 0 or 1 for a boolean and 16
 //! bytes for a UUID. The getters of [`Row`](super::row::Row) accept both.
 
-use uuid::Uuid;
-
-use super::error::StoreError;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{
     AlsoNotifyId, BlacklistId, FloatingIpId, InstanceId, NameserverId, NsRecordId, PoolId, ProjectId,
     RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TargetId, TaskId, TldId, TransferAcceptId,
     TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use uuid::Uuid;
+
+use super::error::StoreError;
 
 /// A statement argument or column value.
 #[derive(Debug, Clone, PartialEq)]
@@ -36,10 +36,11 @@ pub enum Value {
 }
 
 /// Builds the argument list of a statement, starting with `$1`.
+#[macro_export]
 macro_rules! args {
-    ($($value:expr),* $(,)?) => { vec![$($crate::store::value::Value::from($value)),*] };
+    ($($value:expr),* $(,)?) => { vec![$($crate::value::Value::from($value)),*] };
 }
-pub(crate) use args;
+pub use args;
 
 macro_rules! values {
     ($($from:ty => |$value:ident| $to:expr;)+) => {$(

@@ -80,7 +80,7 @@ pub(crate) fn key_name(stored: &str) -> Option<&str> {
 }
 
 /// The ciphertext that a placeholder stands for. Any other text is a secret, however it starts.
-pub(crate) fn stands_for(text: &str) -> Option<&str> {
+pub fn stands_for(text: &str) -> Option<&str> {
     text.strip_prefix(UNREADABLE).filter(|stored| parse(stored).is_some())
 }
 
@@ -103,7 +103,7 @@ impl Vault {
 
     /// True if an encryption key is configured.
     #[must_use]
-    pub fn has_keys(&self) -> bool {
+    pub(crate) fn has_keys(&self) -> bool {
         !self.keys.is_empty()
     }
 
@@ -150,7 +150,7 @@ impl Vault {
     /// Like [`Self::open`], but returns a placeholder on failure, so that only operations that need the secret fail.
     /// [`Self::seal`] turns the placeholder back into the original stored value.
     #[must_use]
-    pub fn open_or_stand_in(&self, context: &str, stored: &str) -> String {
+    pub(crate) fn open_or_stand_in(&self, context: &str, stored: &str) -> String {
         self.open(context, stored).unwrap_or_else(|error| {
             tracing::warn!(%error, "failed to decrypt a stored secret");
             format!("{UNREADABLE}{stored}")

@@ -21,7 +21,7 @@ impl Service for Api {
 
 tables!(self);
 
-rpcs! { Api;
+rpcs! { @visibility pub(crate), Api;
     "describe" Describe => Traffic, repeatable;
     "withdraw" Withdraw => Traffic, repeatable;
     "readmit"  Readmit  => Traffic, repeatable;

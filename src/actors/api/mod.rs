@@ -8,7 +8,7 @@
     clippy::module_inception,
     reason = "every service keeps its messages in an `api` module, including the API service"
 )]
-pub mod api;
+pub(crate) mod api;
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use crate::transport::{Cx, Fault, Handle};
 
 /// The actor of one API instance.
 #[derive(Debug)]
-pub struct ApiService {
+pub(crate) struct ApiService {
     front_end: Arc<dyn FrontEnd>,
 }
 
 impl ApiService {
     /// Creates the actor that controls `front_end`.
     #[must_use]
-    pub const fn new(front_end: Arc<dyn FrontEnd>) -> Self {
+    pub(crate) const fn new(front_end: Arc<dyn FrontEnd>) -> Self {
         Self { front_end }
     }
 

@@ -4,15 +4,15 @@
 
 use std::sync::Arc;
 
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::zone::Zone;
+use ordain_store::repo::recordsets::{self, Located};
+use ordain_store::repo::zones;
 use tokio::sync::oneshot;
 
 use super::CentralService;
 use super::batching::Queues;
 use super::error::CentralError;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::Zone;
-use crate::store::repo::recordsets::{self, Located};
-use crate::store::repo::zones;
 use crate::transport::Fault;
 
 type LookupResult<T> = Result<Option<T>, Fault>;

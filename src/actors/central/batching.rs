@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+use ordain_runtime::telemetry::operation;
+use ordain_store::StoreError;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::CentralService;
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::SpawnBoxed as _;
-use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
 /// Keeps transactions short, so that other writers are not starved.

@@ -1,5 +1,5 @@
 //! Keeps the NS and DS records of hosted child zones in the parents that need them, by the rules of
-//! [`crate::domain::zone::delegation`]. A parent needs them if it is signed, or has an outside name server.
+//! [`ordain_domain::zone::delegation`]. A parent needs them if it is signed, or has an outside name server.
 //!
 //! A delegation is compared when its child is published, and when the parent's recordsets at its name change. All of a
 //! zone's delegations are compared when it changes its pool, project or name servers, and in each of its DNSSEC steps.
@@ -13,20 +13,21 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delegation::Delegation;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::managed::{self, Wanted};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::{delegations, zones};
+use ordain_store::{Store, StoreError, Tx};
+
 use crate::actors::central::writer::ZoneWriter;
 pub(crate) use crate::actors::central::writer::children::is_signed;
 use crate::actors::central::writer::children::{has_outside_server, is_live_primary, needs_delegations};
-use crate::clock::Clock;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delegation::Delegation;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::managed::{self, Wanted};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{delegations, zones};
-use crate::store::{Store, StoreError, Tx};
 
 /// Updates the delegation of the zone `name` in each zone above it. Returns the zones that changed.
 pub(crate) async fn update_parents(

@@ -1,16 +1,16 @@
 //! Errors of central's transactions and their mapping to API faults.
 
+use ordain_domain::service::problems::fault_kinds;
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, is_disk_full};
 use thiserror::Error;
 
 use super::refusals;
-use crate::domain::service::problems::fault_kinds;
-use crate::store::repo::zones;
-use crate::store::{StoreError, is_disk_full};
 use crate::transport::Fault;
 
 /// The reason a transaction was rolled back.
 #[derive(Debug, Error)]
-pub(crate) enum CentralError {
+pub enum CentralError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// A business rule rejected the request.

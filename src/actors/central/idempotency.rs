@@ -14,6 +14,14 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::future::BoxFuture;
+use ordain_config::Settings;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::admin::api_tokens;
+use ordain_store::repo::recordsets::sink;
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{fences, idempotency, tombstones};
+use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -22,14 +30,6 @@ use super::CentralService;
 use super::api::changes::ApplyChangeset;
 use super::api::inbox::ForgetOutcomes;
 use super::error::CentralError;
-use crate::config::Settings;
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::api_tokens;
-use crate::store::repo::recordsets::sink;
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{fences, idempotency, tombstones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Message, codec};
 
 /// Starts a reply in the message encoding, in base64. The number is the message's schema version.
@@ -41,7 +41,7 @@ const MAX_SMALL_REPLY_BYTES: usize = 2 << 10;
 const MAX_LARGE_REPLY_BYTES: usize = 16 << 20;
 
 impl CentralService {
-    /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
+    /// Runs `work` like [`ordain_store::Store::transact`], but returns the stored result if the request's idempotency
     /// key was already used for message `M`. The reply is stored as JSON.
     pub(crate) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
     where

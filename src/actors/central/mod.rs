@@ -12,8 +12,7 @@
 //! - What all handlers share, such as `zone_access`, `policy`, `notifications` and the messages in `api`.
 
 pub mod api;
-#[doc(hidden)]
-pub mod pools;
+pub(crate) mod pools;
 
 mod admin;
 mod aliases;
@@ -42,6 +41,13 @@ mod zones;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::{AliasConfig, CentralConfig, DnssecConfig, Settings, TokenConfig, ZonesConfig};
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_remote::policy::PolicyEnforcer;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::fair_limit::FairLimit;
+use ordain_runtime::sync::host_lookups::HostLookups;
+use ordain_store::Store;
 use tokio::sync::Semaphore;
 
 pub(crate) use self::admin::alarms::check_backup;
@@ -59,17 +65,11 @@ pub(crate) use self::writer::ns_addresses;
 use self::zones::lag::Lag;
 use crate::actors::master_guard::MasterGuard;
 use crate::actors::worker::api::Worker;
-use crate::clock::Clock;
-use crate::config::{AliasConfig, CentralConfig, DnssecConfig, Settings, TokenConfig, ZonesConfig};
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::remote::policy::PolicyEnforcer;
-use crate::store::Store;
-use crate::sync::fair_limit::FairLimit;
-use crate::sync::host_lookups::HostLookups;
 use crate::transport::{Cx, Routes, ServiceRef};
 
 /// One central instance. Cheap to clone.
 #[derive(Debug, Clone)]
+#[doc(hidden)]
 pub struct CentralService {
     store: Store,
     clock: Clock,
@@ -106,6 +106,7 @@ pub struct CentralService {
 /// What a central needs besides its settings.
 #[derive(Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct CentralDependencies {
     pub(crate) store: Store,
     pub(crate) clock: Clock,

@@ -2,18 +2,19 @@
 //!
 //! Invariants: each error type is spelled in one place. Resources invisible to the caller are reported as not found.
 
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::tsig_key::TsigScope;
-use crate::domain::ids::PoolId;
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::domain::zone::Zone;
-use crate::domain::zone::ownership::Refusal;
-use crate::domain::zone::task::TaskKind;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::tsig_key::TsigScope;
+use ordain_domain::ids::PoolId;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::ownership::Refusal;
+use ordain_domain::zone::task::TaskKind;
+
 use crate::transport::{Fault, FaultCode};
 
 pub(super) fn zone_not_found() -> Fault {

@@ -7,15 +7,15 @@
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt as _, join_all};
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::batcher::{Batcher, Full};
+use ordain_runtime::sync::gather::send_lists;
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_runtime::telemetry::REQUEST_LOG;
 use tracing::Instrument as _;
 
 use crate::actors::worker::api::lists::WakeZones;
 use crate::actors::worker::api::{PublishZone, Worker};
-use crate::domain::ids::ZoneId;
-use crate::sync::batcher::{Batcher, Full};
-use crate::sync::gather::send_lists;
-use crate::sync::spawn::spawn_boxed;
-use crate::telemetry::REQUEST_LOG;
 use crate::transport::{Cx, ServiceRef};
 
 /// Timeout for a worker to accept a wake-up. Central never waits for the work itself.

@@ -2,16 +2,17 @@
 //!
 //! Invariant: a zone of another project that is not shared with the caller looks like one that does not exist.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Scope;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::zones;
+
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::policy::token_rules;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::ids::ZoneId;
-use crate::domain::page::Scope;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::ownership::shares;
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault};
 
 /// Locks and returns the zone if it is visible to the caller, otherwise "not found".

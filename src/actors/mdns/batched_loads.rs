@@ -7,13 +7,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::batcher::{Batcher, Full, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::StoreError;
 use tokio::sync::oneshot;
 
 use super::load::{Loader, MAX_BATCH_SIZE, Wanted};
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
-use crate::sync::batcher::{Batcher, Full, Runner};
-use crate::sync::spawn::spawn_boxed;
 
 /// Requests beyond this limit load their zone individually.
 const MAX_WAITERS: usize = 4096;

@@ -1,13 +1,14 @@
 //! Builds the in-memory form of a zone from its recordsets, or from its last version and the journal.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::delta::{self, JournalEntry};
+use ordain_store::repo::published::{PublishedSet, PublishedZone};
+use ordain_store::{StoreError, Tx};
+
 use super::read;
 use crate::dns::zone::{EditError, RrSet, ZoneData, ZoneEdit, ZoneVersion};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::delta::{self, JournalEntry};
-use crate::store::repo::published::{PublishedSet, PublishedZone};
-use crate::store::{StoreError, Tx};
 
 /// Builds a zone from its recordsets. Returns `None` if it cannot be served.
 pub(super) fn build_zone(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Option<ZoneData> {

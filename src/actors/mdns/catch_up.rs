@@ -8,18 +8,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
+use ordain_runtime::sync::backoff::Backoff;
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::StoreError;
+use ordain_store::repo::publishing;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use super::freshness::wake;
 use super::load::Loader;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
-use crate::store::StoreError;
-use crate::store::repo::publishing;
-use crate::sync::backoff::Backoff;
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::spawn_boxed;
 
 /// The delays between two reads, while a zone is being signed or cannot be published.
 const FIRST_DELAY: Duration = Duration::from_millis(1);

@@ -16,6 +16,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_store::StoreError;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::serial_checks;
+use ordain_store::repo::zones::{self, Published};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -26,11 +31,6 @@ use super::load::Loader;
 use super::local_copy::LocalCopy;
 use crate::actors::reconcile::Reconcile;
 use crate::dns::server::beacon::BeaconState;
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
-use crate::store::repo::admin::deployment;
-use crate::store::repo::serial_checks;
-use crate::store::repo::zones::{self, Published};
 use crate::transport::{Cx, Fault};
 
 const PAGE_SIZE: u32 = 1000;

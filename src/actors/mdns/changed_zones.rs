@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::ids::ZoneId;
 use parking_lot::Mutex;
-
-use crate::domain::ids::ZoneId;
 
 const MAX_ZONES: usize = 100_000;
 

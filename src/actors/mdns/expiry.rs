@@ -9,17 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::refresh_due;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::Store;
+use ordain_store::repo::refreshes::{self, Contact};
 use tokio::sync::oneshot;
 
 use super::local_copy::LocalCopy;
-use crate::clock::Clock;
 use crate::dns::server::{Expiry, ExpirySource};
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::refresh_due;
-use crate::store::Store;
-use crate::store::repo::refreshes::{self, Contact};
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::spawn_boxed;
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_WAITERS: usize = 4096;

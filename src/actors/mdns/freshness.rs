@@ -10,6 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio::sync::oneshot;
 
 use super::ixfr::IxfrReader;
@@ -23,10 +27,6 @@ use crate::dns::server::{Backing, BackingError, ZoneReader};
 use crate::dns::tsig::Keyring;
 use crate::dns::wire::{QName, Rcode};
 use crate::dns::xfr::ixfr::Difference;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::spawn_boxed;
 
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(1);
 const QUERIES_PER_READ: usize = 1024;

@@ -9,22 +9,22 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use ordain_config::MdnsConfig;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::delta::{self, RrSet as Lined};
+use ordain_store::repo::differences;
+use ordain_store::repo::published::{self, PublishedSet, Renewal};
+use ordain_store::{Store, StoreError, Tx};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::ixfr_cache::IxfrCache;
 use super::read;
-use crate::config::MdnsConfig;
 use crate::dns::xfr::ixfr::{Difference, SetChange};
 use crate::dns::zone::RrSet;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::delta::{self, RrSet as Lined};
-use crate::store::repo::differences;
-use crate::store::repo::published::{self, PublishedSet, Renewal};
-use crate::store::{Store, StoreError, Tx};
 
 /// Octets per semaphore permit of the memory budget.
 const BUDGET_UNIT: u64 = 1024;

@@ -6,11 +6,10 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::published::Renewal;
 use parking_lot::Mutex;
-
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::store::repo::published::Renewal;
 
 /// The cache is cleared when it is full.
 const MAX_ZONES: usize = 1024;

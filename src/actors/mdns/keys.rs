@@ -6,14 +6,14 @@
 
 use std::sync::Arc;
 
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_store::repo::admin::tsig_keys::{self, Mark};
+use ordain_store::{Store, StoreError};
 use parking_lot::RwLock;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
 use crate::dns::tsig::Keyring;
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::store::repo::admin::tsig_keys::{self, Mark};
-use crate::store::{Store, StoreError};
 
 /// Keys beyond this limit are not loaded.
 const MAX_KEYS: u32 = 100_000;

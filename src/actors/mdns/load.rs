@@ -13,6 +13,12 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::stream::{StreamExt as _, TryStreamExt as _};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
+use ordain_store::repo::published::{self, PublishedZone, Renewal};
+use ordain_store::{Store, StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
@@ -25,12 +31,6 @@ use super::read;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
-use crate::store::repo::published::{self, PublishedZone, Renewal};
-use crate::store::{Store, StoreError, Tx};
 
 const MAX_CONCURRENT_LOADS: usize = 4;
 /// Background loads take fewer than all permits, so that some are left for the zones that queries wait for.

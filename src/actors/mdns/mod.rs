@@ -11,7 +11,7 @@
 //! database. With fewer than 1000 zones, it does so before it listens. It then loads zones until the cache is 95 %
 //! full.
 
-pub mod api;
+pub(crate) mod api;
 mod batched_loads;
 mod build;
 mod catch_up;
@@ -37,7 +37,7 @@ use std::sync::Arc;
 use api::ZonePublished;
 use api::lists::ZonesPublished;
 use catch_up::CatchUp;
-pub use change_feed::Follower;
+pub(crate) use change_feed::Follower;
 use expiry::ExpiryReader;
 use freshness::Freshness;
 use futures::future::join_all;
@@ -47,6 +47,11 @@ use load::Loader;
 use local_copy::{LocalCopy, Place};
 use notify_in::NotifyHandler;
 use on_demand::OnDemand;
+use ordain_config::{MdnsConfig, Settings};
+use ordain_domain::pool::visibility::Visibility;
+use ordain_domain::service::statistics::query_history::QueryHistory;
+use ordain_runtime::clock::Clock;
+use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 pub(crate) use update_limiter::UpdateLimiter;
@@ -55,15 +60,10 @@ use updates::UpdateForwarder;
 pub(crate) use self::pools::PoolRule;
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
-use crate::clock::Clock;
-use crate::config::{MdnsConfig, Settings};
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::beacon::BeaconState;
 use crate::dns::server::{BindError, Limits, Responder, Server};
-use crate::domain::pool::visibility::Visibility;
-use crate::domain::service::statistics::query_history::QueryHistory;
-use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
 /// Limit on concurrent transfers when records are not held in memory.

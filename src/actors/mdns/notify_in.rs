@@ -15,6 +15,17 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::sync::backoff::{Backoff, jitter};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
+use ordain_runtime::sync::host_lookups::HostLookups;
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::repo::{refreshes, zones};
+use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
@@ -22,17 +33,6 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::actors::worker::api::{RefreshZone, Worker};
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::wire::{QName, Rcode};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{refreshes, zones};
-use crate::store::{Store, StoreError};
-use crate::sync::backoff::{Backoff, jitter};
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
-use crate::sync::host_lookups::HostLookups;
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Concurrent database reads: for one sender, and in all.
@@ -235,9 +235,10 @@ async fn master_at(lookups: &HostLookups, zone: &Zone, address: IpAddr) -> Optio
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::ids::ProjectId;
+    use ordain_store::fixtures;
+
     use super::*;
-    use crate::domain::ids::ProjectId;
-    use crate::store::suite::fixtures;
 
     fn master(host: &str) -> HostPort {
         HostPort::new(host, 53)

@@ -10,6 +10,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::StoreError;
+use ordain_store::repo::published;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::batched_loads::InitialLoads;
@@ -17,12 +23,6 @@ use super::load::Loader;
 use super::local_copy::LocalCopy;
 use crate::dns::authority::Need;
 use crate::dns::server::ZoneSource;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
-use crate::store::repo::published;
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::spawn_boxed;
 
 const MAX_WAITERS: usize = 4096;
 const MAX_LOADS: usize = 4096;

@@ -7,17 +7,17 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ordain_config::Settings;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::visibility::{self, PoolSummary, Visibility};
+use ordain_store::repo::admin::tsig_keys;
+use ordain_store::repo::pools::{self, Stamp};
+use ordain_store::{Store, StoreError};
 use tokio::sync::Mutex;
 
-use crate::config::Settings;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::client::server_addresses::{self, Addresses, ServerAddresses};
-use crate::domain::ids::PoolId;
-use crate::domain::pool::Pool;
-use crate::domain::pool::visibility::{self, PoolSummary, Visibility};
-use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::pools::{self, Stamp};
-use crate::store::{Store, StoreError};
 
 /// What the pools' servers mean to one mdns.
 #[derive(Debug)]

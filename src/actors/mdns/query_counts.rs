@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use ordain_domain::service::statistics::query_history::{SAMPLE_INTERVAL, Sample};
+
 use super::MdnsService;
 use super::api::queries::{GetQueryCounts, QueryCounts};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::domain::service::statistics::query_history::{SAMPLE_INTERVAL, Sample};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl MdnsService {

@@ -5,15 +5,15 @@
 //! - An unparsable record is logged and skipped; it never affects the rest of the zone.
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_store::repo::published::{self, PublishedSet, PublishedZone, Transfer};
+use ordain_store::{Store, StoreError, Tx};
 
 use crate::dns::server::{BackingError, Sets, ZoneReader};
 use crate::dns::zone::{RrSet, ZoneVersion};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::store::repo::published::{self, PublishedSet, PublishedZone, Transfer};
-use crate::store::{Store, StoreError, Tx};
 
 pub(super) const PAGE_SIZE: u32 = 1000;
 /// Octets of SOA RDATA that follow the serial.
@@ -41,7 +41,7 @@ pub(super) fn records(name: &Name, kind: RecordType, ttl: Ttl, texts: &[String])
 /// Starts reading a zone's published version. Returns `None` if it must not be served.
 pub(super) async fn open(
     tx: &mut dyn Tx,
-    id: crate::domain::ids::ZoneId,
+    id: ordain_domain::ids::ZoneId,
 ) -> Result<Option<(ZoneVersion, RrSet, Transfer)>, StoreError> {
     let Some(mut transfer) = published::open(tx, id).await? else { return Ok(None) };
     let Some(version) = version(transfer.zone.clone()) else { return Ok(None) };
@@ -102,9 +102,9 @@ pub(super) struct StoreReader {
 impl StoreReader {
     pub(super) async fn open(
         store: &Store,
-        id: crate::domain::ids::ZoneId,
+        id: ordain_domain::ids::ZoneId,
     ) -> Result<Option<Self>, StoreError> {
-        let mut tx = store.begin(crate::store::Mode::Read).await?;
+        let mut tx = store.begin(ordain_store::Mode::Read).await?;
         let Some((version, soa, transfer)) = open(&mut *tx, id).await? else { return Ok(None) };
         store.wait_for_syncs().await;
         Ok(Some(Self { tx, origin: version.origin, soa, transfer }))

@@ -7,14 +7,14 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::ProjectId;
+use ordain_domain::service::instances::update_limits::{Rate, UpdateLimits};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
+use ordain_runtime::sync::token_buckets::TokenBuckets;
 use parking_lot::RwLock;
 use tokio::time::Instant;
 
 use crate::dns::update::Failure;
-use crate::domain::ids::ProjectId;
-use crate::domain::service::instances::update_limits::{Rate, UpdateLimits};
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
-use crate::sync::token_buckets::TokenBuckets;
 
 const MAX_DELAYED: u32 = 32;
 /// Large updates of one project that are parsed at a time. The listeners bound those that wait.

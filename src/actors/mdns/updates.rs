@@ -8,6 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::update::Update;
+use ordain_runtime::sync::bounded::Bounded;
+use ordain_runtime::sync::fair_limit::Permit;
+use ordain_store::Store;
+use ordain_store::repo::zones::update_keys;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
@@ -19,12 +25,6 @@ use crate::dns::server::{BackingError, Updates, ZoneKey};
 use crate::dns::tsig::{Key, Keyring, Scope};
 use crate::dns::update::Failure;
 use crate::dns::wire::QName;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::update::Update;
-use crate::store::Store;
-use crate::store::repo::zones::update_keys;
-use crate::sync::bounded::Bounded;
-use crate::sync::fair_limit::Permit;
 use crate::transport::{Cx, ServiceRef};
 
 const CACHE_TIME: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
 //! Messages handled by the producer.
 
-pub mod cluster;
+pub(crate) mod cluster;
 
 use serde::{Deserialize, Serialize};
 
@@ -18,13 +18,13 @@ impl Service for Producer {
 
 tables!(self, cluster);
 
-rpcs! { Producer;
+rpcs! { @visibility pub(crate), Producer;
     "run_task" RunTask => (), repeatable;
 }
 
 /// Triggers a periodic task before its next tick. Replies without waiting for the run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunTask {
+pub(crate) struct RunTask {
     /// Task name as in the configuration, such as `recovery`.
     pub task: String,
 }

@@ -4,17 +4,17 @@
 
 use std::time::Duration;
 
+use ordain_config::AuditConfig;
+use ordain_domain::service::periodic::audit_cursor::{AuditCursor, has_other_shards};
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use tokio::time::{Instant, sleep_until};
 
 use super::ownership::Ownership;
 use crate::actors::reconcile::Next;
 use crate::actors::worker::api::Worker;
 use crate::actors::worker::api::audit::AuditZones;
-use crate::clock::Clock;
-use crate::config::AuditConfig;
-use crate::domain::service::periodic::audit_cursor::{AuditCursor, has_other_shards};
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 const MAX_PAGE_SIZE: u32 = 200;

@@ -4,11 +4,11 @@
 //! stops when its lease may have expired.
 
 mod aliases;
-pub mod api;
+pub(crate) mod api;
 mod audit;
 mod jobs;
 mod notifier;
-mod ownership;
+pub(crate) mod ownership;
 pub(crate) mod table;
 mod tasks;
 #[cfg(test)]
@@ -18,38 +18,38 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{Coordinator, Group, GroupName, Member};
+use ordain_config::Settings;
+use ordain_domain::service::guards::fitness::Permissions;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Condition;
+use ordain_runtime::telemetry::metrics::Samples;
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use self::api::RunTask;
-pub use self::notifier::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
+pub(crate) use self::notifier::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
 pub(crate) use self::ownership::GROUP as PRODUCERS;
 use self::ownership::Ownership;
 use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Nudge, Reconciler};
 use crate::actors::worker::api::Worker;
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::domain::service::guards::fitness::Permissions;
-use crate::health::Condition;
-use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
 /// The coordinator group that every service instance joins, as `service:instance`.
-pub const SERVICES: Group = Group::plain(GroupName::literal("services"));
+pub(crate) const SERVICES: Group = Group::plain(GroupName::literal("services"));
 
 /// One producer instance, with a trigger for each of its tasks.
 #[derive(Debug)]
-pub struct ProducerService {
+pub(crate) struct ProducerService {
     tasks: BTreeMap<&'static str, Nudge>,
     ownership: Ownership,
 }
 
 /// The dependencies of the periodic tasks.
 #[derive(Debug, Clone)]
-pub struct Peers {
+pub(crate) struct Peers {
     /// Performs the database writes.
     pub central: ServiceRef<Central>,
     /// Propagates zones.
@@ -64,7 +64,7 @@ pub struct Peers {
 
 /// Handles to a started producer.
 #[derive(Debug)]
-pub struct Running {
+pub(crate) struct Running {
     /// The service to mount on a transport.
     pub service: Arc<ProducerService>,
     /// The enabled tasks.
@@ -100,7 +100,7 @@ impl ProducerService {
 
     /// Shard statistics for the heartbeat.
     #[must_use]
-    pub fn stats(&self) -> BTreeMap<String, String> {
+    pub(crate) fn stats(&self) -> BTreeMap<String, String> {
         self.ownership.stats()
     }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::ids::ZoneId;
 use serde_json::json;
 use uuid::Uuid;
 
@@ -19,20 +20,19 @@ use super::tasks::singleton_token;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Priority, TakeNotifications};
 use crate::actors::reconcile::Next;
-use crate::domain::ids::ZoneId;
 use crate::transport::amqp::{Notifier, Outgoing};
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// A notification publisher.
 #[async_trait]
-pub trait NotificationPublisher: Send + Sync + Debug + 'static {
+pub(crate) trait NotificationPublisher: Send + Sync + Debug + 'static {
     /// Sends `notifications`. Returns the IDs confirmed as sent, and the error if any were not.
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>);
 }
 
 /// Settings for publishing the outbox.
 #[derive(Debug, Clone)]
-pub struct OutboxSettings {
+pub(crate) struct OutboxSettings {
     /// The publisher.
     pub outlet: Arc<dyn NotificationPublisher>,
     /// Interval between polls of the outbox.
@@ -43,7 +43,7 @@ pub struct OutboxSettings {
 
 /// Publishes notifications over AMQP.
 #[derive(Debug)]
-pub struct AmqpPublisher {
+pub(crate) struct AmqpPublisher {
     notifier: Notifier,
     enveloped: bool,
 }
@@ -51,7 +51,7 @@ pub struct AmqpPublisher {
 impl AmqpPublisher {
     /// Publishes through `notifier`. `enveloped` wraps messages in the oslo.messaging 2.0 envelope.
     #[must_use]
-    pub const fn new(notifier: Notifier, enveloped: bool) -> Self {
+    pub(crate) const fn new(notifier: Notifier, enveloped: bool) -> Self {
         Self { notifier, enveloped }
     }
 }
@@ -80,7 +80,7 @@ fn enveloped(message: &str) -> String {
 
 /// Writes notifications to the log.
 #[derive(Debug)]
-pub struct LogPublisher;
+pub(crate) struct LogPublisher;
 
 #[async_trait]
 impl NotificationPublisher for LogPublisher {

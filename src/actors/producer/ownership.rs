@@ -12,6 +12,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use coordinator::{CoordError, Coordinator, Group, GroupName, Member, Membership};
+use ordain_domain::rng;
+use ordain_domain::service::guards::fitness::{Activity, Permissions};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::RwLock;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockReadGuard, watch};
@@ -20,15 +27,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::actors::reconcile::Nudge;
-use crate::domain::rng;
-use crate::domain::service::guards::fitness::{Activity, Permissions};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::service::periodic::tick::Tick;
-use crate::health::Condition;
-use crate::sync::spawn::SpawnBoxed as _;
 
-pub(crate) const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
+pub const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
 /// How long work in progress may delay a handover. It could be blocked on the database indefinitely.

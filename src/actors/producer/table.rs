@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::Coordinator;
+use ordain_config::{AuditConfig, ProducerConfig, Settings, TaskName};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
 
 use super::ownership::Ownership;
 use super::tasks::{self, Task};
 use super::{Peers, aliases, audit, jobs, notifier};
 use crate::actors::reconcile::{Cadence, Pass, Periodic};
-use crate::config::{AuditConfig, ProducerConfig, Settings, TaskName};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
 use crate::transport::Cx;
 
 pub(crate) const ALIASES: &str = "aliases";

@@ -8,6 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Epoch, GroupMember};
+use ordain_config::{ExistsConfig, ProducerConfig};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_runtime::clock::Clock;
 use tokio::time::Instant;
 
 use super::SERVICES;
@@ -20,11 +25,6 @@ use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::{PurgeZones, TrimJournals};
 use crate::actors::reconcile::Next;
 use crate::actors::worker::api::{RecoverShards, Worker};
-use crate::clock::Clock;
-use crate::config::{ExistsConfig, ProducerConfig};
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Interval between comparisons of service statuses with leases while the membership is unchanged.

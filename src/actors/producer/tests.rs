@@ -8,6 +8,10 @@ use async_trait::async_trait;
 use coordinator::command::Command;
 use coordinator::machine::State;
 use coordinator::{Applied, Client, CoordError, Index, Ledger, MemberId, Replica, SessionId, Solo};
+use ordain_domain::service::guards::fitness::Reason;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::health::Condition;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -16,10 +20,6 @@ use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Pri
 use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::worker::api::{RecoverShards, Recovered};
-use crate::domain::service::guards::fitness::Reason;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::health::Condition;
 use crate::transport::fake::{Fake, Faked};
 use crate::transport::{InProcess, run_paused};
 

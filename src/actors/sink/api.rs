@@ -1,11 +1,11 @@
 //! Messages handled by the sink.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::sink::ResourceState;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::sink::Outcome;
 use crate::actors::tables::tables;
-use crate::domain::dns::name::Name;
-use crate::domain::sink::ResourceState;
 use crate::rpcs;
 use crate::transport::Service;
 
@@ -19,7 +19,7 @@ impl Service for Sink {
 
 tables!(self);
 
-rpcs! { Sink;
+rpcs! { @visibility pub(crate), Sink;
     "inject" Inject => Report, repeatable;
 }
 

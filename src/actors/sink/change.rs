@@ -5,13 +5,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use ordain_config::HandlerConfig;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::sink::{MAX_RESOURCE_RECORDS, Record, Template};
 use serde_json::Value;
 
 use super::Notification;
-use crate::config::HandlerConfig;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::sink::{MAX_RESOURCE_RECORDS, Record, Template};
 
 /// Maximum reasons reported for one change.
 const MAX_PROBLEMS: usize = 8;
@@ -118,7 +118,7 @@ impl Change {
         }
     }
 
-    /// Adds a record of one of the [`RECORD_TYPES`](crate::domain::sink::RECORD_TYPES). If the template yields no name
+    /// Adds a record of one of the [`RECORD_TYPES`](ordain_domain::sink::RECORD_TYPES). If the template yields no name
     /// in the zone, the record is left out and the event is also dead-lettered.
     pub fn add_record(
         &mut self,

@@ -12,32 +12,32 @@
 //! - An unavailable central or a database error never causes a dead letter: the notification waits.
 //! - The sink keeps no state besides zone names, so any number of instances can share a queue.
 
-pub mod api;
+pub(crate) mod api;
 mod change;
 mod handlers;
 mod notification;
-mod plan;
+pub(crate) mod plan;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use ordain_config::Settings;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_domain::sink::ResourceState;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::telemetry::metrics::Samples;
 use parking_lot::Mutex;
 
 use self::api::{Effect, Inject, Report};
 pub use self::change::{Change, Fields, Target};
 pub use self::handlers::{Handler, Handlers};
 pub use self::notification::{Malformed, Notification};
-pub use self::plan::Planner;
+pub(crate) use self::plan::Planner;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::sink::ResourceState;
-use crate::telemetry::metrics::Samples;
 use crate::transport::amqp::listener::Receiver;
 use crate::transport::{Cx, Fault, FaultCode, Handle, ServiceRef};
 
@@ -46,6 +46,7 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One sink instance.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct SinkService {
     planner: Planner,
     central: ServiceRef<Central>,

@@ -6,10 +6,9 @@ use std::borrow::Cow;
 use std::io::Read as _;
 
 use flate2::bufread::ZlibDecoder;
+use ordain_domain::time::Timestamp;
 use serde_json::{Map, Value};
 use thiserror::Error;
-
-use crate::domain::time::Timestamp;
 
 /// Maximum size of a decompressed message. RabbitMQ 4 has the same default limit for any message.
 const MAX_DECOMPRESSED_MIB: usize = 16;

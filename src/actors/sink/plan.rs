@@ -5,13 +5,14 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use ordain_config::{HandlerConfig, SinkConfig};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::sink::{Resource, ResourceState, Version};
+use ordain_domain::time::Timestamp;
+
 use super::api::{Effect, Report};
 use super::{Handler, Handlers, Notification, Target};
-use crate::config::{HandlerConfig, SinkConfig};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::sink::{Resource, ResourceState, Version};
-use crate::domain::time::Timestamp;
 
 /// The enabled handlers with their settings.
 #[derive(Debug, Clone)]

@@ -16,6 +16,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::zone::alias::refresh::Lookup;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -26,11 +31,6 @@ use super::api::aliases::{LookUpTargets, ResolveAliases};
 use super::context::WorkerContext;
 use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases, ReportAliasLookups};
 use crate::dns::client::AddressClient;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::RecordsetId;
-use crate::domain::zone::alias::refresh::Lookup;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, Handle};
 
 /// Lookups that end within this time are reported together.

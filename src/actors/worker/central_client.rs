@@ -5,12 +5,12 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio::sync::oneshot;
 
 use crate::actors::central::api::Central;
 use crate::actors::central::api::work::{Found, LookUp, Lookup};
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, Message, Service as _, ServiceRef};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -71,15 +71,15 @@ impl CentralClient {
 mod tests {
     use std::sync::Arc;
 
+    use ordain_config::Settings;
+    use ordain_domain::dns::serial::Serial;
+    use ordain_domain::ids::ZoneId;
+    use ordain_runtime::clock::Clock;
+    use ordain_store::Store;
     use parking_lot::Mutex;
 
     use super::*;
     use crate::actors::central::ZoneWork;
-    use crate::clock::Clock;
-    use crate::config::Settings;
-    use crate::domain::dns::serial::Serial;
-    use crate::domain::ids::ZoneId;
-    use crate::store::Store;
     use crate::transport::{Fake, InProcess, run_paused};
 
     impl CentralClient {

@@ -2,6 +2,12 @@
 
 use std::sync::Arc;
 
+use ordain_config::RecoveryConfig;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::pool::{Pool, ns_addresses};
+use ordain_runtime::sync::fair_limit::FairLimit;
+use ordain_runtime::telemetry::Telemetry;
+
 use super::aliases::AliasLookups;
 use super::api::Worker;
 use super::audit::{Listings, OutsideWatch};
@@ -16,11 +22,6 @@ use super::secondary::Secondaries;
 use super::task_registry::TaskRegistry;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
-use crate::config::RecoveryConfig;
-use crate::domain::ids::InstanceId;
-use crate::domain::pool::{Pool, ns_addresses};
-use crate::sync::fair_limit::FairLimit;
-use crate::telemetry::Telemetry;
 use crate::transport::ServiceRef;
 
 #[derive(Debug)]

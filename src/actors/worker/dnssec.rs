@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use ordain_domain::pool::Nameserver;
 use tokio::time::timeout;
 
 use super::WorkerService;
@@ -11,7 +12,6 @@ use super::api::dnssec::CheckDnssec;
 use crate::actors::central::api::dnssec::Observation;
 use crate::actors::central::api::signing::{Checked, DueCheck, FindDnssecChecks, ReportDnssecChecks};
 use crate::dns::client::parent_ds;
-use crate::domain::pool::Nameserver;
 use crate::transport::{Cx, Fault, Handle};
 
 /// A search for the parent's DS records that takes longer shows nothing, and is repeated later.

@@ -8,6 +8,7 @@
 //! - Recovery resumes any work that is interrupted.
 
 mod aliases;
+#[doc(hidden)]
 pub mod api;
 mod audit;
 pub mod backends;
@@ -27,6 +28,14 @@ mod zone_task;
 use std::io;
 use std::sync::Arc;
 
+use ordain_config::Settings;
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+use ordain_runtime::telemetry::metrics::Samples;
+use ordain_runtime::telemetry::traces::{Span, SpanKind};
+use ordain_runtime::telemetry::{REQUEST_LOG, Telemetry};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -51,15 +60,7 @@ use self::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use self::zone_task::ZoneTask;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::dns::client::{Exchange, Transfers};
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::sync::fair_limit::{FairLimit, Limits};
-use crate::sync::spawn::SpawnBoxed as _;
-use crate::telemetry::metrics::Samples;
-use crate::telemetry::traces::{Span, SpanKind};
-use crate::telemetry::{REQUEST_LOG, Telemetry};
 use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef};
 
 /// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
@@ -67,7 +68,7 @@ const TASKS_PER_PERMIT: usize = 16;
 
 /// What a worker needs besides its settings.
 #[derive(Debug)]
-pub(crate) struct WorkerDependencies {
+pub struct WorkerDependencies {
     pub(crate) instance: InstanceId,
     pub(crate) clock: Clock,
     pub(crate) exchange: Arc<dyn Exchange>,
@@ -85,6 +86,7 @@ pub(crate) struct WorkerDependencies {
 
 /// One instance of the worker service.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct WorkerService {
     core: Arc<WorkerContext>,
 }

@@ -9,12 +9,13 @@
 
 use std::time::Duration;
 
+use ordain_config::RecoveryConfig;
+use ordain_domain::zone::status::Status;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
+
 use super::WorkerService;
 use super::api::{RecoverShards, Recovered};
 use crate::actors::central::api::work::{FindLagging, LaggingZones, Reschedule};
-use crate::config::RecoveryConfig;
-use crate::domain::zone::status::Status;
-use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<RecoverShards> for WorkerService {

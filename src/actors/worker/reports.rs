@@ -6,14 +6,14 @@
 //! - A zone's task waits for the answer, so the reports on one zone stay in order.
 
 use futures::FutureExt as _;
+use ordain_runtime::sync::batcher::Batcher;
+use ordain_runtime::sync::gather::send_lists;
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio::sync::oneshot;
 
 use crate::actors::central::api::Central;
 use crate::actors::central::api::lists::ReportZones;
 use crate::actors::central::api::status::ReportZone;
-use crate::sync::batcher::Batcher;
-use crate::sync::gather::send_lists;
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// The most reports in one list. Central locks all zones of a list together, so a longer one would delay their writers.
@@ -69,11 +69,11 @@ mod tests {
     use std::time::Duration;
 
     use futures::future::try_join_all;
+    use ordain_domain::ids::ZoneId;
+    use ordain_domain::zone::generation::Generation;
+    use ordain_domain::zone::status::Outcome;
 
     use super::*;
-    use crate::domain::ids::ZoneId;
-    use crate::domain::zone::generation::Generation;
-    use crate::domain::zone::status::Outcome;
     use crate::transport::{Fake, InProcess, run_paused};
 
     #[test]

@@ -5,8 +5,9 @@
 //! - A survey lists the copy on every server, and not only the copies that are ahead.
 //! - The servers' answers are sent with the problems, even if those have not changed.
 
+use ordain_domain::zone::status::{Progress, Status};
+
 use crate::actors::central::api::work::PoolVersion;
-use crate::domain::zone::status::{Progress, Status};
 
 #[derive(Debug, Default)]
 pub(super) struct RestoreReports {
@@ -42,8 +43,9 @@ impl RestoreReports {
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::time::Timestamp;
+
     use super::*;
-    use crate::domain::time::Timestamp;
 
     #[test]
     fn survey_is_due_once_per_pool_version_and_answers_once_per_claim() {

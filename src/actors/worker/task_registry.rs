@@ -10,12 +10,12 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::telemetry::traces::Span;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::propagate::observer::MAX_TRACES;
-use crate::domain::ids::ZoneId;
-use crate::telemetry::traces::Span;
 
 #[derive(Debug)]
 pub(super) struct TaskRegistry {
@@ -258,8 +258,8 @@ mod tests {
 
     #[test]
     fn a_read_takes_only_the_spans_of_earlier_wakeups() {
-        use crate::telemetry::traces::{SpanKind, Tracer};
-        let (tracer, _queue) = Tracer::enabled(100, crate::clock::Clock::system());
+        use ordain_runtime::telemetry::traces::{SpanKind, Tracer};
+        let (tracer, _queue) = Tracer::enabled(100, ordain_runtime::clock::Clock::system());
         let (registry, zone) = (TaskRegistry::new(10), ZoneId::random());
         let wake = || drop(registry.wake_traced(zone, tracer.root(SpanKind::Internal)));
         let guard = begin(&registry, zone);

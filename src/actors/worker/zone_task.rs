@@ -20,6 +20,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::problem::Problem;
+use ordain_domain::zone::publishing::Publishing;
+use ordain_domain::zone::status::{Action, Outcome, Status};
+use ordain_runtime::sync::backoff::{Backoff, jitter};
+use ordain_runtime::sync::fair_limit::Permit;
+use ordain_runtime::telemetry::traces::{Span, SpanKind};
 use tokio::time::{Instant, sleep_until};
 
 use super::api::PublishZone;
@@ -36,16 +46,6 @@ use super::publish::queue::{EvaluationResult, enqueue};
 use super::restore_reports::RestoreReports;
 use super::task_registry::TaskGuard;
 use crate::actors::central::api::work::ClaimedZone;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::InstanceId;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::problem::Problem;
-use crate::domain::zone::publishing::Publishing;
-use crate::domain::zone::status::{Action, Outcome, Status};
-use crate::sync::backoff::{Backoff, jitter};
-use crate::sync::fair_limit::Permit;
-use crate::telemetry::traces::{Span, SpanKind};
 use crate::transport::{Cx, TraceParent};
 
 /// Consecutive failed evaluations after which the zone is left to recovery.

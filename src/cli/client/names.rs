@@ -7,11 +7,11 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, bail, ensure};
 use ipnet::IpNet;
-use ordain::domain::dns::hostname::parse_zone_name;
-use ordain::domain::dns::idna::from_typed;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::rdata::parse_seconds;
-use ordain::domain::zone::typed::{self, reverse_name};
+use ordain_domain::dns::hostname::parse_zone_name;
+use ordain_domain::dns::idna::from_typed;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::parse_seconds;
+use ordain_domain::zone::typed::{self, reverse_name};
 
 use super::absolute;
 use super::output::printable;

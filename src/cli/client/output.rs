@@ -7,8 +7,8 @@
 
 use std::borrow::Borrow;
 
-use ordain::domain::suggestion::is_unprintable;
-pub(super) use ordain::domain::suggestion::printable;
+use ordain_domain::suggestion::is_unprintable;
+pub(super) use ordain_domain::suggestion::printable;
 use serde_json::Value;
 
 /// A heading, and the path of its field with `/` between the levels.

@@ -3,8 +3,8 @@
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use hyper::Method;
-use ordain::domain::tenancy::quota::Resource;
-use ordain::remote::http::encoded;
+use ordain_domain::tenancy::quota::Resource;
+use ordain_remote::http::encoded;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

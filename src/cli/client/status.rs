@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use hyper::StatusCode;
-use ordain::deployment::status::Status;
-use ordain::remote::http::{HttpError, ProxyError};
+use ordain::internal::deployment::status::Status;
+use ordain_remote::http::{HttpError, ProxyError};
 
 use super::Connection;
 use super::api::refusal::Refusal;

@@ -8,8 +8,8 @@ use std::fmt::Display;
 use std::ops::Range;
 
 use anyhow::{Context as _, anyhow};
-use ordain::config::Settings;
-use ordain::config::load::ConfigError;
+use ordain_config::Settings;
+use ordain_config::load::ConfigError;
 use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
 
 pub(super) struct ConfigFile(DocumentMut);

@@ -1,7 +1,7 @@
 //! The logging options that oslo.log gives all of Designate's commands.
 
 use clap::Args;
-use ordain::config::{LogConfig, LogFormat};
+use ordain_config::{LogConfig, LogFormat};
 
 use crate::cli::{self, Configured};
 
@@ -38,7 +38,7 @@ impl LogOptions {
         if !self.log_config_append.is_empty() || self.use_syslog > 0 {
             cli::warn("--use-syslog, --use-journal, --log-config-append and the like have no effect");
         }
-        for (key, values) in [("log.file", &self.log), ("log.dir", &self.log_dir)] {
+        for (key, values) in [("log.file", &self.log_file), ("log.dir", &self.log_dir)] {
             if let Some(value) = values.last() {
                 from.set(key, value.clone());
             }

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
-use ordain::actors::central::pools::apply::Change;
-use ordain::config::Settings;
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::deployment::{open_store, read_pools};
-use ordain::domain::ids::PoolId;
-use ordain::migration::import_tlds;
-use ordain::store::Store;
+use ordain::internal::actors::central::pools::apply::Change;
+use ordain::internal::deployment::{open_store, read_pools};
+use ordain_config::Settings;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_domain::ids::PoolId;
+use ordain_store::Store;
 use serde_yaml_ng::Value;
 
 use super::LogOptions;
+use crate::cli::migration::import_tlds;
 use crate::cli::{self, Configured, pool, print_stdout, service};
 
 const POOL_FILE: &str = "/etc/designate/pools.yaml";

@@ -8,9 +8,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use clap::Parser;
-use ordain::config::ValidationError;
-use ordain::config::load::ConfigError;
 use ordain::deployment::ServiceName;
+use ordain_config::ValidationError;
+use ordain_config::load::ConfigError;
 
 use super::LogOptions;
 use crate::cli::serve::Serve;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use ordain::deployment::read_pools;
+use ordain::internal::deployment::read_pools;
 
 use super::cluster::{self, Hosts};
 use super::name_server::{self, LocalAddresses};

@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use anyhow::Context as _;
-use ordain::clock::Clock;
-use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
-use ordain::domain::ids::{ProjectId, StaticTokenId};
-use ordain::store::Store;
-use ordain::store::repo::admin::static_tokens;
+use ordain_domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
+use ordain_store::repo::admin::static_tokens;
 use tempfile::TempDir;
 
 /// Returns the content of the SQLite file. `name` is that of the token and of the project whose admin it is.

@@ -7,8 +7,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use anyhow::{Context as _, anyhow, ensure};
 use ipnet::IpNet;
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::deployment::read_pools;
+use ordain::internal::deployment::read_pools;
+use ordain_config::files::pool_file::PoolSpec;
 
 use super::name_server::NameServer;
 use super::remove;

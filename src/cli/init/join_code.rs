@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ordain::domain::auth::static_token::SecretToken;
+use ordain_domain::auth::static_token::SecretToken;
 use serde::{Deserialize, Serialize};
 
 use super::Setup;

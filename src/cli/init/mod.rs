@@ -31,11 +31,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use clap::{ArgGroup, Args};
 use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
-use ordain::config::listen_address;
-use ordain::deployment::{check_certificate, read_pools};
-use ordain::domain::auth::static_token::SecretToken;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
+use ordain::internal::deployment::{check_certificate, read_pools};
+use ordain_config::listen_address;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 pub(super) use self::add_server::AddServer;
 pub(super) use self::change_address::ChangeAddress;

@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use anyhow::{Context as _, ensure};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::hostname::parse_international;
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::hostname::parse_international;
+use ordain_domain::dns::name::Name;
 use serde::{Deserialize, Serialize};
 
 use super::prompt;

@@ -5,10 +5,10 @@
 use std::path::Path;
 
 use anyhow::ensure;
-use ordain::config::Settings;
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::deployment::status;
-use ordain::domain::suggestion::suggest;
+use ordain::internal::deployment::status;
+use ordain_config::Settings;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_domain::suggestion::suggest;
 
 use crate::cli::{run_in_system, warn};
 

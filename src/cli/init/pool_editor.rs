@@ -5,9 +5,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::{read_pools, stored_pools};
+use ordain::internal::deployment::{read_pools, stored_pools};
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_config::{DatabaseUrl, Settings};
 
 use super::{edit, files, remove};
 use crate::cli::{inspect, pool, read, run_in_system};

@@ -7,10 +7,10 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::backups::{RestoreOptions, restore};
-use ordain::domain::auth::static_token::SecretToken;
-use ordain::domain::suggestion::suggest;
+use ordain::internal::deployment::backups::{RestoreOptions, restore};
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::suggestion::suggest;
 
 use super::files::{Access, NewFiles};
 use super::name_server::LocalAddresses;

@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 
 use anyhow::ensure;
-use ordain::config::files::pool_file::{PoolSpec, TargetSpec};
-use ordain::domain::dns::name::Name;
+use ordain_config::files::pool_file::{PoolSpec, TargetSpec};
+use ordain_domain::dns::name::Name;
 
 use super::edit::{NS_ADDRESSES, only_pool};
 use super::name_server::host_of;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::name::Name;
 
 use super::pool_editor::PoolEditor;
 use super::{PACKAGE_CONFIG, absolute, cluster, edit, files, name_server, remove, systemd};

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use ordain::domain::auth::static_token::SecretToken;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::suggestion::suggest;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::suggestion::suggest;
 
 use super::Setup;
 use super::name_server::{NameServer, from_here};

@@ -4,23 +4,23 @@
 //! - A catalog keeps its id and its TSIG key, and gets a newer serial.
 //! - It lists all members from that serial on, under the same labels, because a server drops the zones that are missing.
 
+use ordain::internal::actors::central::pools::catalog::KEY_ATTRIBUTE;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::soa;
+use ordain_domain::dns::tsig_key::TsigScope;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::admin::migrated;
+use ordain_store::repo::{catalogs, recordsets, zones};
+use ordain_store::{StoreError, Tx};
 use serde_json::{Value, json};
 
 use super::MigrationError;
 use super::keys::Keys;
 use super::source::Source;
-use crate::actors::central::pools::catalog::KEY_ATTRIBUTE;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::soa;
-use crate::domain::dns::tsig_key::TsigScope;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::admin::migrated;
-use crate::store::repo::{catalogs, recordsets, zones};
-use crate::store::{StoreError, Tx};
 
 /// More than the SOA, NS and version recordsets of an empty catalog.
 const MAX_OWN_RECORDSETS: u32 = 100;

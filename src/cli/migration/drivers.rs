@@ -5,8 +5,9 @@
 use std::fs::File;
 use std::path::Path;
 
+use ordain_domain::pool::{Pool, Target, boolean};
+
 use super::findings::Findings;
-use crate::domain::pool::{Pool, Target, boolean};
 
 /// Warns of each difference. A server that follows the pool's catalog zone needs no driver.
 pub(super) fn check(pool: &Pool, has_catalog: bool, findings: &Findings<'_>) {

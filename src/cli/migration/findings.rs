@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 /// How serious a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Severity {
+pub(crate) enum Severity {
     /// The migration goes on. Something is served differently, or needs the operator's attention.
     Warning,
     /// Data would be lost or could not be verified.
@@ -19,11 +19,11 @@ pub enum Severity {
 /// A problem with one row or server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Finding {
-    pub severity: Severity,
+pub(crate) struct Finding {
+    pub(crate) severity: Severity,
     /// Such as `zone example.org.`.
-    pub subject: String,
-    pub message: String,
+    pub(crate) subject: String,
+    pub(crate) message: String,
 }
 
 impl Display for Finding {
@@ -36,7 +36,7 @@ impl Display for Finding {
 }
 
 /// Receives the reports of a migration.
-pub trait Observer: Sync {
+pub(crate) trait Observer: Sync {
     fn finding(&self, finding: &Finding);
 
     /// `done` of `total` zones are read.
@@ -46,13 +46,13 @@ pub trait Observer: Sync {
 /// The totals of a migration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Summary {
+pub(crate) struct Summary {
     /// What was counted, such as `zones`, and how many, in the order of first occurrence.
-    pub counts: Vec<(&'static str, u64)>,
-    pub warnings: u64,
-    pub errors: u64,
+    pub(crate) counts: Vec<(&'static str, u64)>,
+    pub(crate) warnings: u64,
+    pub(crate) errors: u64,
     /// The target has the data.
-    pub committed: bool,
+    pub(crate) committed: bool,
 }
 
 /// Counts findings and passes them to the observer.

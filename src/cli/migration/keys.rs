@@ -3,6 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use ordain_domain::ids::TsigKeyId;
+use ordain_runtime::clock::Clock;
 use uuid::Uuid;
 
 use super::MigrationError;
@@ -10,10 +14,6 @@ use super::findings::Findings;
 use super::pools::Pools;
 use super::source::Source;
 use super::zones::ZoneIndex;
-use crate::clock::Clock;
-use crate::dns::tsig::{Key, SignedBy};
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
-use crate::domain::ids::TsigKeyId;
 
 #[derive(Debug, Default)]
 pub(super) struct Keys {

@@ -21,25 +21,25 @@ mod zones;
 
 use futures::future::LocalBoxFuture;
 use futures::future::try_join;
+use ordain::deployment::StartError;
+use ordain::internal::actors::master_guard::MasterGuard;
+use ordain_config::Settings;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_runtime::clock::Clock;
+use ordain_store::StoreError;
 use thiserror::Error;
 use tokio::sync::mpsc;
 
 use self::findings::Findings;
-pub use self::findings::{Finding, Observer, Severity, Summary};
+pub(crate) use self::findings::{Finding, Observer, Summary};
 use self::keys::Keys;
 use self::pools::Pools;
 use self::source::Source;
-pub use self::source::url::SourceUrl;
+pub(crate) use self::source::url::SourceUrl;
 use self::target::{Output, Target};
-pub use self::tld_file::import_tlds;
-pub use self::to_postgres::to_postgres;
+pub(crate) use self::tld_file::import_tlds;
+pub(crate) use self::to_postgres::to_postgres;
 use self::zones::ZoneIndex;
-use crate::actors::master_guard::MasterGuard;
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::deployment::StartError;
-use crate::domain::dns::host_port::HostPort;
-use crate::store::StoreError;
 
 /// Batches that the reader may be ahead of the writer.
 const QUEUED_BATCHES: usize = 2;
@@ -47,23 +47,23 @@ const QUEUED_BATCHES: usize = 2;
 /// What to migrate, and how.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
-pub struct Options {
+pub(crate) struct Options {
     /// Designate's database.
-    pub from: SourceUrl,
+    pub(crate) from: SourceUrl,
     /// Check everything, but write nothing.
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
     /// Commit in spite of errors, without the refused rows.
-    pub force: bool,
+    pub(crate) force: bool,
     /// Designate's mdns, to compare every zone with.
-    pub verify: Option<HostPort>,
+    pub(crate) verify: Option<HostPort>,
     /// The text of a pool file whose keys replace those of Designate's pools of the same names.
-    pub pools: Option<String>,
+    pub(crate) pools: Option<String>,
 }
 
 impl Options {
     /// A real migration without verification.
     #[must_use]
-    pub const fn new(from: SourceUrl) -> Self {
+    pub(crate) const fn new(from: SourceUrl) -> Self {
         Self { from, dry_run: false, force: false, verify: None, pools: None }
     }
 }
@@ -71,7 +71,7 @@ impl Options {
 /// Why a migration or a copy stopped. The target has none of the data.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum MigrationError {
+pub(crate) enum MigrationError {
     /// The source cannot be reached or read, or has the wrong schema.
     #[error("cannot read the source database: {reason}")]
     Source { reason: String },
@@ -92,7 +92,7 @@ pub enum MigrationError {
 ///
 /// # Errors
 /// If a database fails, the source is not a supported one, or the target has zones that would be lost.
-pub async fn from_designate(
+pub(crate) async fn from_designate(
     config: &Settings,
     options: &Options,
     observer: &dyn Observer,

@@ -6,6 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use ordain::internal::actors::central::pools::apply::{Options, apply};
+use ordain::internal::deployment::{open_store, read_pools};
+use ordain_config::files::pool_file::PoolFileError;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::{migrated, tsig_keys};
+use ordain_store::repo::pools;
+use ordain_store::{Mode, Store};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
@@ -14,16 +24,6 @@ use super::findings::Findings;
 use super::keys::Keys;
 use super::source::{Source, SourceRow};
 use super::{MigrationError, drivers};
-use crate::actors::central::pools::apply::{Options, apply};
-use crate::clock::Clock;
-use crate::config::files::pool_file::PoolFileError;
-use crate::config::{DatabaseUrl, Settings};
-use crate::deployment::{open_store, read_pools};
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::store::repo::admin::{migrated, tsig_keys};
-use crate::store::repo::pools;
-use crate::store::{Mode, Store};
 
 /// The pools that Ordain accepts.
 pub(super) struct Pools {

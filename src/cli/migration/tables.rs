@@ -4,6 +4,11 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::tenancy::blacklist;
+use ordain_domain::tenancy::ownership_transfer::TransferStatus;
+use ordain_domain::tenancy::quota::Resource;
+use ordain_domain::zone::task::TaskStatus;
+use ordain_store::Value;
 use uuid::Uuid;
 
 use super::MigrationError;
@@ -11,11 +16,6 @@ use super::findings::Findings;
 use super::source::{Source, SourceRow};
 use super::target::{Batch, Output, TableRows};
 use super::zones::ZoneIndex;
-use crate::domain::tenancy::blacklist;
-use crate::domain::tenancy::ownership_transfer::TransferStatus;
-use crate::domain::tenancy::quota::Resource;
-use crate::domain::zone::task::TaskStatus;
-use crate::store::Value;
 
 const ROWS_PER_BATCH: usize = 4096;
 const UNFINISHED: &str = "Not finished before the migration from Designate";

@@ -6,6 +6,18 @@
 
 use std::time::Duration;
 
+use ordain::internal::deployment::open_store;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_runtime::clock::Clock;
+use ordain_store::bulk::BulkLoad;
+use ordain_store::repo::admin::secret_keys::{self, Role};
+use ordain_store::repo::admin::{deployment, migrated, statuses};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, Store, StoreError, Tx, Value, copy};
 use tokio::sync::mpsc;
 
 use super::MigrationError;
@@ -13,18 +25,6 @@ use super::catalogs::Catalog;
 use super::findings::Findings;
 use super::pools::Pools;
 use super::zones::{GENERATION, ZoneIndex};
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, Settings};
-use crate::deployment::open_store;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::bulk::BulkLoad;
-use crate::store::repo::admin::secret_keys::{self, Role};
-use crate::store::repo::admin::{deployment, migrated, statuses};
-use crate::store::repo::{recordsets, zones};
-use crate::store::{Mode, Store, StoreError, Tx, Value, copy};
 
 /// Replaces the configured timeouts, which are meant for requests.
 const BULK_TIMEOUT: Duration = Duration::from_secs(6 * 3600);

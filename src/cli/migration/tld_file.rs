@@ -2,14 +2,14 @@
 //!
 //! Invariant: a TLD is validated and announced as by the API. A refused line does not stop the others.
 
-use crate::actors::central::pools::apply::Notices;
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::domain::dns::hostname::check_tld;
-use crate::domain::ids::TldId;
-use crate::domain::tenancy::tld::Tld;
-use crate::store::repo::admin::tlds;
-use crate::store::{Store, StoreError};
+use ordain::internal::actors::central::pools::apply::Notices;
+use ordain_config::Settings;
+use ordain_domain::dns::hostname::check_tld;
+use ordain_domain::ids::TldId;
+use ordain_domain::tenancy::tld::Tld;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::tlds;
+use ordain_store::{Store, StoreError};
 
 const MAX_DESCRIPTION_CHARS: usize = 160;
 
@@ -17,7 +17,7 @@ const MAX_DESCRIPTION_CHARS: usize = 160;
 ///
 /// # Errors
 /// If the database fails. The TLDs added until then stay.
-pub async fn import_tlds(
+pub(crate) async fn import_tlds(
     config: &Settings,
     store: &Store,
     text: &str,

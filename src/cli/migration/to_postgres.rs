@@ -1,20 +1,21 @@
 //! Copies a deployment's SQLite database into an empty PostgreSQL database.
 
+use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_runtime::clock::Clock;
+use ordain_store::bulk::BulkLoad;
+use ordain_store::repo::identity;
+use ordain_store::{Mode, Store, StoreError, copy};
+
 use super::MigrationError;
 use super::source::unreadable;
 use super::target::{needs_schema, open_for_bulk, refused, running_services};
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, PostgresUrl, Settings};
-use crate::store::bulk::BulkLoad;
-use crate::store::repo::identity;
-use crate::store::{Mode, Store, StoreError, copy};
 
 /// Copies every table from the database of `config` to the one at `url`, and creates or completes its schema.
 /// Calls `copied` with the name and number of rows of each table.
 ///
 /// # Errors
 /// If a database fails, the source is in use or has an outdated schema, or the target is not empty.
-pub async fn to_postgres(
+pub(crate) async fn to_postgres(
     config: &Settings,
     url: &str,
     mut copied: impl FnMut(&str, u64) + Send,

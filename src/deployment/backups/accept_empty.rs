@@ -1,16 +1,16 @@
 //! `ordain db accept-empty`: lets the hosts that have served zones start on an empty database.
 
 use futures::future::LocalBoxFuture;
+use ordain_config::Settings;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
+use ordain_store::repo::admin::deployment;
 
 use super::BackupError;
 use crate::actors::central::pools::apply::{self, Options};
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::config::files::pool_file::PoolSpec;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{StartError, stored_pools};
-use crate::store::Store;
-use crate::store::repo::admin::deployment;
 
 /// Migrates an empty database, and gives it the id that this host has recorded. The other hosts have recorded the same
 /// id, so one command is enough for all.

@@ -1,13 +1,13 @@
 //! `ordain db detach`: makes a copy of the database a deployment of its own.
 
 use futures::future::LocalBoxFuture;
+use ordain_config::Settings;
+use ordain_store::Store;
+use ordain_store::repo::admin::deployment;
 
 use super::BackupError;
 use crate::actors::central::repair::restore;
-use crate::config::Settings;
 use crate::deployment::{Dependencies, original};
-use crate::store::Store;
-use crate::store::repo::admin::deployment;
 
 /// Gives the database a new identity, so that its processes no longer hold back for the original deployment.
 ///

@@ -6,21 +6,21 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use futures::future::LocalBoxFuture;
+use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::visibility::ALL_POOLS;
+use ordain_domain::zone::count_text;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::statuses;
+use ordain_store::repo::published::{self, PublishedSet};
+use ordain_store::repo::{pools, zones};
+use ordain_store::{Store, StoreError, Tx, key_check};
 
 use super::{BackupError, Print, PrivateCopy};
 use crate::actors::mdns::MdnsService;
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::{StartError, open_store};
 use crate::dns::server::Server;
 use crate::dns::zone::RrSet;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::visibility::ALL_POOLS;
-use crate::domain::zone::count_text;
-use crate::store::repo::admin::statuses;
-use crate::store::repo::published::{self, PublishedSet};
-use crate::store::repo::{pools, zones};
-use crate::store::{Store, StoreError, Tx, key_check};
 
 const BATCH_SIZE: u32 = 1000;
 

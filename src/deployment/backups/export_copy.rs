@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use ordain_config::Settings;
+use ordain_domain::service::problems::local_copy::Caveat;
+
 use super::{BackupError, Print};
 use crate::actors::mdns::local_copy::{FILE_NAME, export};
-use crate::config::Settings;
 use crate::deployment::served_database::state_folder;
-use crate::domain::service::problems::local_copy::Caveat;
 
 /// Writes a file for each zone into `target`, without the database.
 ///

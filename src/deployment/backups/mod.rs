@@ -11,21 +11,21 @@ mod restore;
 use std::io;
 use std::path::Path;
 
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_store::{Store, StoreError, backup_sqlite, sqlite_file};
 use tempfile::TempDir;
 use thiserror::Error;
 
 pub use self::accept_empty::accept_empty;
 pub use self::detach::detach;
-pub use self::drill::{Drill, drill};
+pub use self::drill::drill;
 pub use self::export_copy::export_copy;
 pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
 use super::{StartError, open_store};
-use crate::config::{DatabaseUrl, Settings};
-use crate::store::{Store, StoreError, backup_sqlite, sqlite_file};
 
 /// Receives the lines that a command prints.
-pub type Print<'a> = &'a dyn Fn(&str);
+pub(crate) type Print<'a> = &'a dyn Fn(&str);
 
 /// Why a command stopped.
 #[derive(Debug, Error)]

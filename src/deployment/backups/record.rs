@@ -1,11 +1,12 @@
 //! Notes in the live database that a backup has succeeded.
 
-use crate::clock::Clock;
-use crate::config::Settings;
+use ordain_config::Settings;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::{backups, statuses};
+use ordain_store::{StoreError, Tx};
+
 use crate::deployment::{StartError, open_store};
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::{backups, statuses};
-use crate::store::{StoreError, Tx};
 
 /// Records that a backup was just written to `place`, which admins see and so must contain no secret. A database of
 /// an earlier release, as it is backed up before an upgrade, is left as it is.

@@ -7,20 +7,20 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use futures::future::LocalBoxFuture;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::newer_copy::breaks_validation;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::suggestion::{printable, suggest};
+use ordain_runtime::clock::Clock;
+use ordain_store::contents::{Contents, StoredZone};
+use ordain_store::repo::admin::deployment;
+use ordain_store::sqlite_file::Unused;
+use ordain_store::{backup_sqlite, key_check};
 
 use super::record::record_restored;
 use super::{BackupError, Print, PrivateCopy, failed};
 use crate::actors::central::take_over_keys;
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, Settings};
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::breaks_validation;
-use crate::domain::ids::ZoneId;
-use crate::domain::suggestion::{printable, suggest};
-use crate::store::contents::{Contents, StoredZone};
-use crate::store::repo::admin::deployment;
-use crate::store::sqlite_file::Unused;
-use crate::store::{backup_sqlite, key_check};
 
 const MAX_PRINTED_NAMES: usize = 50;
 

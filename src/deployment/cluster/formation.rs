@@ -15,10 +15,10 @@ use coordinator::Token;
 use coordinator::cluster::{
     Call, Identity, Link, Node, Operation, OperationOutcome, Peer, Request, Response,
 };
+use ordain_domain::suggestion::suggest;
 use tokio::time::{Instant, sleep};
 
 use super::identity::{Probe, address_taken, probe, probe_all};
-use crate::domain::suggestion::suggest;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -13,6 +13,8 @@ use std::time::Duration;
 use coordinator::cluster::net::{Network, Secret, Security, Server, TlsFiles};
 use coordinator::cluster::{Folder, Link, Node, OpenError, Operation, Peer, Remote, Serve, Timing};
 use coordinator::{Client, Coordinator, Replica};
+use ordain_config::{RaftConfig, Settings};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::timeout;
@@ -20,8 +22,6 @@ use tokio::time::timeout;
 use self::formation::bootstrap_or_join;
 use super::StartError;
 use super::stale_sessions::{self, SessionRecorder};
-use crate::config::{RaftConfig, Settings};
-use crate::sync::spawn::spawn_boxed;
 
 /// Short, because a host that is down delays the start of the others by this time.
 const COPY_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -171,7 +171,7 @@ pub async fn network(config: &Settings) -> Result<Network, StartError> {
 
 /// Returns the configured peers, sorted by address and deduplicated.
 #[must_use]
-pub fn peers(raft: &RaftConfig) -> Vec<Peer> {
+pub(crate) fn peers(raft: &RaftConfig) -> Vec<Peer> {
     let mut peers: Vec<Peer> =
         raft.peers.iter().map(|address| Peer { name: address.clone(), address: address.clone() }).collect();
     peers.sort_by(|one, other| one.address.cmp(&other.address));

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
+use ordain_config::{AmqpConfig, BrokerUrl, NotificationDriver, Settings, TransportKind};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::suggestion::suggest;
 
 use super::{PROBE_TIMEOUT, Report, all, limited, with_causes};
-use crate::config::{AmqpConfig, BrokerUrl, NotificationDriver, Settings, TransportKind};
 use crate::deployment::ServiceName;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
 use crate::transport::amqp::inspect::Inspector;
 use crate::transport::{Amqp, Transport};
 

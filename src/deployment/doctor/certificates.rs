@@ -3,16 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use ordain_config::{AuthStrategy, CoordinatorKind, Settings};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::tls;
 use x509_cert::der::Decode as _;
 
 use super::Report;
-use crate::clock::Clock;
-use crate::config::{AuthStrategy, CoordinatorKind, Settings};
 use crate::deployment::ServiceName;
 use crate::dns::server::certificate::Certificate;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::tls;
 
 const CHECK: Check = Check::Certificates;
 /// A certificate is about to expire in this time, or in the last quarter of its life if that is shorter.

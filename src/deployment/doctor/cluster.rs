@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
+use ordain_domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::differences;
+use ordain_domain::service::problems::setup;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::statuses;
+
 use super::{PROBE_TIMEOUT, Process, Report, limited};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::DescribeDatabase;
 use crate::actors::central::api::services::FindServiceStatuses;
-use crate::clock::Clock;
 use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::{ServiceName, policy, pool_history, pools, stored_pools};
-use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::differences;
-use crate::domain::service::problems::setup;
-use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, ServiceRef, TransportExt};
 
 const IDENTITY: Check = Check::DatabaseIdentity;

@@ -1,17 +1,18 @@
 //! The checks that need only the configuration and the files that it names.
 
+use ordain_config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, TransportKind};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::setup::on_host;
+use ordain_runtime::clock::Clock;
+
 use super::{Report, transfers, with_causes};
 use crate::actors::producer::table::recovery_warning;
 use crate::actors::sink::Handlers;
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, TransportKind};
 use crate::deployment::{
     ServiceName, SinkOptions, StartError, file_warnings, former_defaults, open_api_finding, open_api_warning,
     pools,
 };
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::setup::on_host;
 
 const FILES: Check = Check::Files;
 const AUTHENTICATION: Check = Check::Authentication;
@@ -125,8 +126,9 @@ fn layout(settings: &Settings, services: &[ServiceName]) -> Report {
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::TaskName;
+
     use super::*;
-    use crate::config::TaskName;
 
     #[test]
     fn list_of_tasks_without_recovery_is_reported_where_a_producer_may_run() {

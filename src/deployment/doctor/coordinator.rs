@@ -5,12 +5,12 @@ use std::collections::HashSet;
 use ::coordinator::cluster::net::Network;
 use ::coordinator::cluster::{Call, Identity, Link as _, Peer, Request, Response};
 use futures::future::join_all;
+use ordain_config::{CoordinatorKind, Settings};
+use ordain_domain::service::problems::check::Check;
 
 use super::{PROBE_TIMEOUT, Report, with_causes};
-use crate::config::{CoordinatorKind, Settings};
 use crate::deployment::operator::Operator;
 use crate::deployment::{cluster, raft_findings};
-use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::Coordinator;
 

@@ -3,14 +3,15 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_domain::service::problems::check::Check;
+use ordain_store::driver::SqliteDriver;
+use ordain_store::rights::{Rights, ServerVersion};
+use ordain_store::{Store, Vault, key_check};
+
 use super::{Process, Report, fail_over, limited, with_causes};
-use crate::config::{DatabaseUrl, PostgresUrl, Settings};
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{ServiceName, connect};
-use crate::domain::service::problems::check::Check;
-use crate::store::driver::SqliteDriver;
-use crate::store::rights::{Rights, ServerVersion};
-use crate::store::{Store, Vault, key_check};
 
 const CHECK: Check = Check::Database;
 const SECRETS: Check = Check::Secrets;

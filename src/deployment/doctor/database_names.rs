@@ -3,17 +3,18 @@
 //! Without a local copy, the built-in name server needs the database to start. If only that server knows the database's
 //! address, no host can start once all have stopped.
 
+use ordain_config::DatabaseUrl;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::service::problems::check::Check;
+use ordain_store::driver::PostgresDriver;
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::{Process, Report, limited};
-use crate::config::DatabaseUrl;
 use crate::deployment::served_database::copy_place;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::problems::check::Check;
-use crate::store::driver::PostgresDriver;
-use crate::store::repo::{recordsets, zones};
-use crate::store::{StoreError, Tx};
 
 const CHECK: Check = Check::Database;
 const FIX: &str = "on every host, add that name to /etc/hosts, or use its address in [database] url";

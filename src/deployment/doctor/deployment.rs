@@ -1,18 +1,19 @@
 //! Reports the problems of the running deployment, which `ordain status` shows too.
 
+use ordain_domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::{Health, ServiceStatus};
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::statuses;
+
 use super::{PROBE_TIMEOUT, Process, Report};
 use crate::actors::central::FindingsReader;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::services::FindServiceStatuses;
-use crate::clock::Clock;
 use crate::deployment::status::{Listed, LocalHealth, within_time_limit};
-use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::problems::causes;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::store::repo::admin::statuses;
 use crate::transport::{Cx, TransportExt as _};
 
 const CHECK: Check = Check::Deployment;

@@ -1,9 +1,10 @@
 //! Checks whether a fail-over of PostgreSQL can lose acknowledged changes, and how far the standbys lag.
 
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::replication::{Protection, Replication};
+use ordain_store::{Store, replication};
+
 use super::{Report, limited};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::replication::{Protection, Replication};
-use crate::store::{Store, replication};
 
 const CHECK: Check = Check::FailOver;
 const STANDBY: Check = Check::Standby;

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use nix::unistd::geteuid;
+use ordain_config::Settings;
 
 use super::{certificates, user, with_causes};
-use crate::config::Settings;
 use crate::deployment::{ServiceName, check_files};
 
 /// The `StateDirectory` of the systemd units. It shows the user of a service that has no data of its own.

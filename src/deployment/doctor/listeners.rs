@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 
+use ordain_config::Settings;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::suggestion::suggest;
+use ordain_runtime::sync::listen::is_missing;
+
 use super::{Report, user};
-use crate::config::Settings;
 use crate::deployment::ServiceName;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
-use crate::sync::listen::is_missing;
 
 const CHECK: Check = Check::Listeners;
 

@@ -39,6 +39,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::future::LocalBoxFuture;
+use ordain_config::Settings;
+use ordain_store::Store;
 
 pub(super) use self::broker::login_findings as broker_login_findings;
 pub(super) use self::certificates::findings as certificate_findings;
@@ -48,8 +50,6 @@ pub(super) use self::listeners::missing_addresses;
 pub use self::report::Report;
 pub use self::user::become_service_user;
 use super::ServiceName;
-use crate::config::Settings;
-use crate::store::Store;
 use crate::transport::Transport;
 
 /// For a probe that has no time limit in the configuration.

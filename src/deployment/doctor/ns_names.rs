@@ -5,17 +5,18 @@
 
 use std::net::IpAddr;
 
+use ordain_config::Settings;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::pool::{Pool, ns_addresses};
+use ordain_domain::service::problems::check::Check;
+
 use super::{Process, Report, all, limited, resolve};
 use crate::actors::central::ns_addresses::in_own_zones;
-use crate::config::Settings;
 use crate::deployment::native_pool;
 use crate::dns::client::{AddressClient, SocketExchange};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::pool::{Pool, ns_addresses};
-use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::NsNames;
 

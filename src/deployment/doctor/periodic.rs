@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use ordain_config::Settings;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_store::Store;
+
 use super::{Process, Report, all, ns_names, pools, public_addresses, servers, transfers};
-use crate::config::Settings;
 use crate::deployment::ServiceName;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::store::Store;
 use crate::transport::Transport;
 
 /// Returns `None` if the pools cannot be read. Each finding has its problem as its subject.

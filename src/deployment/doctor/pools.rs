@@ -3,6 +3,12 @@
 //! Only a worker has the key files and the network access for the servers, only mdns knows who may transfer, and
 //! central reads the zones.
 
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::service::problems::check::Check;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::survey;
+
 use super::{
     PROBE_TIMEOUT, Process, Report, database_names, limited, ns_names, public_addresses, servers, transfers,
 };
@@ -10,12 +16,7 @@ use crate::actors::central::api::Central;
 use crate::actors::central::api::survey::SurveyPools;
 use crate::actors::central::pools::apply;
 use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
 use crate::deployment::{ServiceName, pools, stored_pools};
-use crate::domain::ids::PoolId;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::service::problems::check::Check;
-use crate::store::repo::survey;
 use crate::transport::{Cx, ServiceRef};
 
 const CHECK: Check = Check::Pools;

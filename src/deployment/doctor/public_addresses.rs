@@ -4,12 +4,12 @@
 use std::net::IpAddr;
 
 use futures::future::join_all;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::pool::{Nameserver, ns_addresses};
+use ordain_domain::service::problems::check::Check;
 
 use super::{Process, Report, all, servers, transfers};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::pool::{Nameserver, ns_addresses};
-use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::NsNames;
 

@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::{Finding, ShownFinding};
 use serde::{Serialize, Serializer};
-
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::{Finding, ShownFinding};
 
 /// What is wrong, what is right, and what could not be checked.
 #[derive(Debug, Default, Serialize)]

@@ -4,20 +4,21 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::survey::{PoolSurvey, SampleZone};
+use ordain_domain::pool::{Nameserver, Pool, Target, joining, ns_addresses};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::servers::{KEY_FIX, ProbeFailure, advice_if_joined};
+use ordain_runtime::clock::Clock;
+use ordain_store::vault;
+
 use super::{Process, Report, all, limited, pools, transfers};
 use crate::actors::worker::backends::{Backends, ZoneSpec};
-use crate::clock::Clock;
 use crate::dns::client::{Exchange, PollAnswer, Signed, SocketExchange, poll_serial, time_left};
 use crate::dns::tsig::{Key, SignedBy};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::survey::{PoolSurvey, SampleZone};
-use crate::domain::pool::{Nameserver, Pool, Target, joining, ns_addresses};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::servers::{KEY_FIX, ProbeFailure, advice_if_joined};
-use crate::store::vault;
 
 const CONTROL: Check = Check::ControlChannel;
 const NAME_SERVER: Check = Check::NameServer;
@@ -304,8 +305,9 @@ impl Client {
 mod tests {
     use std::collections::BTreeMap;
 
+    use ordain_domain::ids::TargetId;
+
     use super::*;
-    use crate::domain::ids::TargetId;
 
     #[test]
     fn bind_with_several_masters_gets_a_note_and_no_finding() {
@@ -334,8 +336,9 @@ mod tests {
             ("native", "127.0.0.1:53", "203.0.113.1", false),
             ("bind9", "0.0.0.0:53", "203.0.113.1", false),
         ] {
-            let mut pool = ns_addresses::tests::pool(driver, &[]);
-            pool.attributes.insert("ns_addresses_1".into(), "ns1.example.org. 203.0.113.1 127.0.0.1".into());
+            let mut pool = ordain_store::fixtures::pool("default");
+            pool.targets.iter_mut().for_each(|target| target.driver = driver.to_owned());
+            pool.attributes.insert("ns_addresses_1".into(), "ns1.example.net. 203.0.113.1 127.0.0.1".into());
             let found = is_behind_nat(&pool, &[listener.parse().unwrap()], &HostPort::new(master, 53));
             assert_eq!(found, expected, "{driver} {listener} {master}");
         }

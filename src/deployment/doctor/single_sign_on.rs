@@ -1,11 +1,12 @@
 //! Checks that the OpenID Connect provider answers, and has the configured issuer.
 
+use ordain_config::Settings;
+use ordain_domain::service::problems::check::Check;
+use ordain_remote::oidc::Provider;
+use ordain_runtime::clock::Clock;
+
 use super::Report;
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::deployment::ServiceName;
-use crate::domain::service::problems::check::Check;
-use crate::remote::oidc::Provider;
 
 const CHECK: Check = Check::SingleSignOn;
 

@@ -3,17 +3,18 @@
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 
+use ordain_config::Settings;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::options::CA_PEM;
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_domain::pool::visibility::Visibility;
+use ordain_domain::pool::{Pool, Target};
+use ordain_domain::service::problems::check::Check;
+
 use super::{Process, Report, all, resolve, servers};
 use crate::actors::mdns::PoolRule;
-use crate::config::Settings;
 use crate::deployment::ServiceName;
 use crate::dns::client::ExchangeError;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::options::CA_PEM;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::domain::pool::visibility::Visibility;
-use crate::domain::pool::{Pool, Target};
-use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::Transfers;
 

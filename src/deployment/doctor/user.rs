@@ -8,11 +8,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::unistd::{self, Gid, Uid, User};
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::service::problems::check::Check;
 
 use super::Report;
-use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::ServiceName;
-use crate::domain::service::problems::check::Check;
 
 const CHECK: Check = Check::User;
 

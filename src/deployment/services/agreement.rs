@@ -13,6 +13,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::service::guards::beacon;
+use ordain_domain::service::guards::database::{ProcessDatabase, Timeline};
+use ordain_domain::service::guards::fitness::{Reason, Unfit};
+use ordain_domain::service::guards::standing::{ComparisonResult, HeldBack, Standing};
+use ordain_runtime::health::Condition;
+use ordain_store::Store;
+use ordain_store::repo::admin::deployment;
 use tokio::time::Instant;
 
 use super::Assembly;
@@ -24,13 +31,6 @@ use crate::deployment::comparison::{Comparison, own_user};
 use crate::deployment::original;
 use crate::deployment::peers::Peers;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::guards::beacon;
-use crate::domain::service::guards::database::{ProcessDatabase, Timeline};
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::service::guards::standing::{ComparisonResult, HeldBack, Standing};
-use crate::health::Condition;
-use crate::store::Store;
-use crate::store::repo::admin::deployment;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
 const SHORT_WAIT: Duration = Duration::from_secs(2);

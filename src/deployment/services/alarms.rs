@@ -5,6 +5,15 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::error_chain::format_chain;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::guards::fitness::{Reason, Unfit};
+use ordain_domain::service::problems::alarm::{self, GRACE_HEARTBEATS};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::{Finding, Streaks};
+use ordain_domain::service::problems::setup::on_host;
+use ordain_store::Store;
 use tokio::time::Instant;
 
 use super::Assembly;
@@ -12,18 +21,9 @@ use super::fitness::Guard;
 use super::heartbeat::CoordinatorName;
 use crate::actors::central::{CentralService, check_backup};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::config::{DatabaseUrl, Settings};
 use crate::deployment::doctor::{certificate_findings, missing_addresses};
 use crate::deployment::operator::Operator;
 use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
-use crate::domain::error_chain::format_chain;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::service::problems::alarm::{self, GRACE_HEARTBEATS};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::{Finding, Streaks};
-use crate::domain::service::problems::setup::on_host;
-use crate::store::Store;
 
 const HEARTBEATS_PER_CHECK: u32 = 6;
 const REMOVED: &str =

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
+use ordain_config::{AuthStrategy, DatabaseUrl, Settings};
+use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
+use ordain_domain::service::guards::open_apis::{self, Access};
+use ordain_domain::service::problems::fault_kinds;
 
 use super::Assembly;
 use super::fitness::{Fitness, Guard};
 use crate::actors::api::api::Api;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::config::{AuthStrategy, DatabaseUrl, Settings};
 use crate::deployment::instances;
-use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::guards::open_apis::{self, Access};
-use crate::domain::service::problems::fault_kinds;
 use crate::transport::{
     Address, Cx, Endpoint, Fault, Inbox, Parcel, Payload, RetryPolicy, Service as _, Serving, Transport,
     TransportExt as _,

@@ -4,6 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_config::Settings;
+use ordain_domain::auth::policy::PolicyInForce;
+use ordain_domain::service::guards::database::{ProcessDatabase, Timeline};
+use ordain_remote::policy::PolicyEnforcer;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Condition;
+use ordain_store::repo::admin::{deployment, statuses};
+use ordain_store::{Store, StoreError};
 use tokio::time::{Instant, timeout};
 
 use super::Assembly;
@@ -11,17 +19,9 @@ use crate::actors::central::api::Central;
 use crate::actors::central::repair::restore;
 use crate::actors::central::{CentralDependencies, CentralService, FindingsReader, Membership};
 use crate::actors::lifecycle::Tier;
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::deployment::comparison::own_user;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, open_store, policy};
-use crate::domain::auth::policy::PolicyInForce;
-use crate::domain::service::guards::database::{ProcessDatabase, Timeline};
-use crate::health::Condition;
-use crate::remote::policy::PolicyEnforcer;
-use crate::store::repo::admin::{deployment, statuses};
-use crate::store::{Store, StoreError};
 use crate::transport::{
     Executor, Host, HostConfig, InProcess, Service, ServiceRef, Serving, Transport, TransportExt,
 };

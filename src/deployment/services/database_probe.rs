@@ -6,20 +6,20 @@
 
 use std::time::Duration;
 
+use ordain_config::Settings;
+use ordain_domain::service::guards::clock;
+use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
+use ordain_domain::service::guards::identity::DatabaseIdentity;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Condition;
+use ordain_store::{Store, StoreError};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::guards::clock;
-use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::guards::identity::DatabaseIdentity;
-use crate::health::Condition;
-use crate::store::{Store, StoreError};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);

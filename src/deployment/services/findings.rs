@@ -9,19 +9,19 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::check::{Check, Level};
+use ordain_domain::service::problems::finding::{Finding, Streaks};
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Health;
+use ordain_store::Store;
 use parking_lot::Mutex;
 
 use super::Assembly;
 use super::heartbeat::Setup;
 use crate::actors::central::FindingsReader;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::clock::Clock;
 use crate::deployment::status::within_time_limit;
-use crate::domain::service::problems::causes;
-use crate::domain::service::problems::check::{Check, Level};
-use crate::domain::service::problems::finding::{Finding, Streaks};
-use crate::health::Health;
-use crate::store::Store;
 
 /// A problem is shown once this many reads in a row have found it. After a start or an outage, the other processes
 /// need time to connect and to send their heartbeats.

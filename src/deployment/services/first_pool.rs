@@ -6,16 +6,16 @@
 
 use std::time::Duration;
 
+use ordain_domain::service::guards::fitness::{Reason, Unfit};
+use ordain_runtime::health::Condition;
+use ordain_store::Store;
+use ordain_store::repo::pools;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
 use super::fitness::Guard;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::health::Condition;
-use crate::store::Store;
-use crate::store::repo::pools;
 
 /// Longer than a pool update waits for a coordinator without a quorum.
 const MAX_WAIT: Duration = Duration::from_secs(20);

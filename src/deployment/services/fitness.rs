@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordain_domain::service::guards::fitness::{Activity, Permissions, Unfit};
+use ordain_domain::service::instances::conditions::DATABASE;
+use ordain_runtime::health::Health;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::dns::server::Responder;
-use crate::domain::service::guards::fitness::{Activity, Permissions, Unfit};
-use crate::domain::service::instances::conditions::DATABASE;
-use crate::health::Health;
 
 /// A check that can find a process unfit. If several fail one health condition, that shows the message of the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,9 +116,10 @@ impl Fitness {
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::service::guards::fitness::Reason;
+    use ordain_domain::service::instances::conditions::DEPLOYMENT;
+
     use super::*;
-    use crate::domain::service::guards::fitness::Reason;
-    use crate::domain::service::instances::conditions::DEPLOYMENT;
 
     #[test]
     fn reason_lasts_until_every_guard_has_withdrawn_it() {

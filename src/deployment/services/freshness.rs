@@ -8,6 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
+use ordain_domain::service::guards::freshness;
+use ordain_store::Store;
+use ordain_store::repo::pools;
 use tokio::time::{Instant, timeout};
 
 use super::Assembly;
@@ -15,10 +19,6 @@ use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::dns::client::{Exchange, challenge};
 use crate::dns::server::beacon::BeaconState;
-use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::guards::freshness;
-use crate::store::Store;
-use crate::store::repo::pools;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The queries for each address, and the timeout of each. One lost datagram must not end a suspension.

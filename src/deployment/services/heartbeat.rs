@@ -7,6 +7,15 @@ use std::time::Duration;
 
 use coordinator::cluster::Node;
 use coordinator::{Member, MemberId};
+use ordain_config::{AuthStrategy, CoordinatorKind, Settings};
+use ordain_domain::ids::InstanceId;
+use ordain_domain::service::instances::capabilities::Capabilities;
+use ordain_domain::service::instances::conditions;
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::service::instances::update_limits::UpdateLimits;
+use ordain_domain::service::problems::differences::ROLLING_HEARTBEATS;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::setup::{SOLO, digest, on_host};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -21,15 +30,6 @@ use crate::actors::producer::SERVICES;
 use crate::actors::producer::api::Producer;
 use crate::actors::producer::table::recovery_warning;
 use crate::actors::sink::api::Sink;
-use crate::config::{AuthStrategy, CoordinatorKind, Settings};
-use crate::domain::ids::InstanceId;
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::conditions;
-use crate::domain::service::instances::status::Health;
-use crate::domain::service::instances::update_limits::UpdateLimits;
-use crate::domain::service::problems::differences::ROLLING_HEARTBEATS;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::setup::{SOLO, digest, on_host};
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
 
 const SHUTDOWN_REPORT_TIMEOUT: Duration = Duration::from_secs(2);

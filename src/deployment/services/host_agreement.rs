@@ -11,6 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Group, GroupMember, GroupName, Member, MemberId, Membership};
+use ordain_domain::service::guards::database::Timeline;
+use ordain_domain::service::guards::fitness::Unfit;
+use ordain_domain::service::guards::host_database::{Announcement, HostDatabase, HostStanding};
+use ordain_domain::service::guards::identity::is_shared_url;
+use ordain_domain::service::problems::setup::digest;
+use ordain_store::repo::admin::deployment;
+use ordain_store::{Store, StoreError};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Assembly;
@@ -18,13 +25,6 @@ use super::fitness::Guard;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::comparison::own_user;
-use crate::domain::service::guards::database::Timeline;
-use crate::domain::service::guards::fitness::Unfit;
-use crate::domain::service::guards::host_database::{Announcement, HostDatabase, HostStanding};
-use crate::domain::service::guards::identity::is_shared_url;
-use crate::domain::service::problems::setup::digest;
-use crate::store::repo::admin::deployment;
-use crate::store::{Store, StoreError};
 
 const DATABASES: Group = Group::plain(GroupName::literal("databases"));
 /// A host on a former primary takes writes for up to two intervals after another host has followed the fail-over.

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
+use ordain_domain::service::instances::conditions::DATABASE;
+use ordain_domain::service::problems::setup::on_host;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -13,9 +16,6 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::local_copy::{LocalCopy, Writer};
 use crate::actors::reconcile::{Cadence, Periodic};
 use crate::deployment::StartError;
-use crate::domain::service::guards::fitness::{Activity, Reason, Unfit};
-use crate::domain::service::instances::conditions::DATABASE;
-use crate::domain::service::problems::setup::on_host;
 
 /// How long a start waits for a database that it cannot use.
 const SHORT_WAIT: Duration = Duration::from_millis(1500);

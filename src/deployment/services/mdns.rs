@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use ordain_config::DatabaseUrl;
+use ordain_config::Settings;
+use ordain_runtime::health::Condition;
+use ordain_store::Store;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -13,15 +17,11 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, Follower, MdnsService};
 use crate::actors::reconcile::{Cadence, Next, Periodic, Reconcile as _, Reconciler};
-use crate::config::DatabaseUrl;
-use crate::config::Settings;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{StartError, served_database};
 use crate::dns::server::certificate::{Certificate, RELOAD_INTERVAL};
 use crate::dns::server::encrypted::EncryptedAddresses;
 use crate::dns::server::{Limits, Responder, Server};
-use crate::health::Condition;
-use crate::store::Store;
 use crate::transport::{Fault, Service, TransportExt};
 
 /// The name server of a starting process.

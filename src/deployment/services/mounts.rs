@@ -4,13 +4,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::service::guards::fitness::{Activity, Permissions};
 use tokio::time::{Instant, timeout};
 
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::lifecycle::Tier;
 use crate::deployment::StartError;
-use crate::domain::service::guards::fitness::{Activity, Permissions};
 use crate::transport::{Endpoint, Host, HostConfig, Inbox, QueueLimits, Routes, Service as _};
 
 /// The time for the requests of an instance that begins to hold back.

@@ -6,6 +6,11 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ordain_domain::service::problems::alarm::GRACE_HEARTBEATS;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::setup::on_host;
+use ordain_domain::time::Timestamp;
+use ordain_store::Store;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
@@ -15,11 +20,6 @@ use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::actors::worker::WorkerService;
 use crate::deployment::ServiceName;
 use crate::deployment::doctor::periodic;
-use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::setup::on_host;
-use crate::domain::time::Timestamp;
-use crate::store::Store;
 
 /// Spares a process that restarts often, or lives for one test, the requests to other servers.
 const FIRST_CHECK: Duration = Duration::from_secs(300);

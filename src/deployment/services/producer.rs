@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use coordinator::{Member, MemberId};
+use ordain_domain::service::instances::conditions;
+use ordain_runtime::health::Condition;
 
 use super::Assembly;
 use super::cluster_status::ReportingProducer;
@@ -12,8 +14,6 @@ use crate::actors::producer::{self, Peers, ProducerService};
 use crate::actors::reconcile::Reconciler;
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
-use crate::domain::service::instances::conditions;
-use crate::health::Condition;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {

@@ -8,12 +8,12 @@ use std::time::Duration;
 use coordinator::cluster::net::{Network, Refused};
 use coordinator::cluster::{Call, Link as _, LinkError, Peer, Request};
 use futures::future::join_all;
+use ordain_config::CoordinatorKind;
+use ordain_domain::service::instances::conditions;
 
 use super::Assembly;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::config::CoordinatorKind;
 use crate::deployment::{StartError, cluster};
-use crate::domain::service::instances::conditions;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

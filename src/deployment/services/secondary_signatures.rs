@@ -5,16 +5,15 @@
 //! The check reads one recordset of every secondary zone, which is too much for the polled findings. So it runs with
 //! the hourly checks.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::secondary::overdue_expiry;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::admin::trouble;
+use ordain_store::{Store, StoreError};
 use uuid::Uuid;
-
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::secondary::overdue_expiry;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::trouble;
-use crate::store::{Store, StoreError};
 
 const PAGE_SIZE: u32 = 100;
 const SUBJECT: &str = "secondary zones whose signatures are not renewed";
@@ -45,13 +44,13 @@ pub(super) async fn finding(store: &Store, now: Timestamp) -> Result<Option<Find
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::dns::record_type::RecordType;
+    use ordain_domain::dnssec::RRSIG;
+    use ordain_domain::zone::{Zone, ZoneKind};
+    use ordain_store::fixtures::{at, set, zone};
+    use ordain_store::repo::{recordsets, refreshes, zones};
+
     use super::*;
-    use crate::domain::dns::record_type::RecordType;
-    use crate::domain::dnssec::RRSIG;
-    use crate::domain::dnssec::secondary::tests::signature;
-    use crate::domain::zone::{Zone, ZoneKind};
-    use crate::store::repo::{recordsets, refreshes, zones};
-    use crate::store::suite::fixtures::{at, set, zone};
 
     #[tokio::test]
     async fn zones_with_overdue_signatures_make_one_finding() {
@@ -76,5 +75,10 @@ mod tests {
         assert!(finding(&store, at(1_500_000_000)).await.unwrap().is_none());
         let found = finding(&store, at(4_000_000_000)).await.unwrap().unwrap();
         assert!(found.problem.contains("not renewed: 2, such as first.,"), "{found}");
+    }
+
+    /// A stored RRSIG record by the root zone.
+    fn signature(covered: u16, inception: u32, expiration: u32) -> String {
+        format!("\\# 20 {covered:04x}0d0200000e10{expiration:08x}{inception:08x}126700ff")
     }
 }

@@ -11,6 +11,10 @@
 
 use std::time::Duration;
 
+use ordain_domain::service::guards::fitness::{Reason, Unfit};
+use ordain_domain::service::instances::conditions;
+use ordain_store::Store;
+use ordain_store::key_check::{self, Disagreement, Role};
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
@@ -19,10 +23,6 @@ use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::service::instances::conditions;
-use crate::store::Store;
-use crate::store::key_check::{self, Disagreement, Role};
 
 const WAIT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);

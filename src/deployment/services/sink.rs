@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use ordain_config::Settings;
+use ordain_domain::service::guards::fitness::{Activity, Permissions};
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -10,11 +14,7 @@ use crate::actors::heartbeat::Tell;
 use crate::actors::lifecycle::Tier;
 use crate::actors::sink::api::Sink;
 use crate::actors::sink::{self, Handlers, Planner, SinkService};
-use crate::config::Settings;
 use crate::deployment::StartError;
-use crate::domain::service::guards::fitness::{Activity, Permissions};
-use crate::health::Condition;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::amqp::listener::Listener;
 use crate::transport::{Fault, Service, TransportExt};
 

@@ -5,18 +5,18 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
+use ordain_config::CoordinatorKind;
+use ordain_runtime::health::Condition;
+use ordain_store::Store;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
 use super::agreement::Agreement;
 use super::host_agreement::HostWatch;
 use super::mdns::{Listening, NameServer};
-use crate::config::CoordinatorKind;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{ServiceName, StartError};
-use crate::health::Condition;
 use crate::http::Api;
-use crate::store::Store;
 
 /// One start. A service has a health condition if this process runs it.
 struct Start {

@@ -1,15 +1,15 @@
 //! Runs a process's background tasks until its shutdown, and finds the periodic ones that keep failing.
 
 use futures::FutureExt as _;
+use ordain_domain::service::problems::alarm::GRACE_HEARTBEATS;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::{Finding, Streaks};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio_util::sync::CancellationToken;
 
 use super::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Periodic, Reconciler, TaskWatch};
-use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::{Finding, Streaks};
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::FaultCode;
 
 /// The periodic tasks of a process.

@@ -8,14 +8,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::service::instances::update_limits::UpdateLimits;
+use ordain_domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
+use ordain_store::repo::admin::statuses;
+use ordain_store::{Store, StoreError};
+
 use super::Assembly;
 use crate::actors::api::api::Api;
 use crate::actors::mdns::UpdateLimiter;
 use crate::actors::reconcile::Reconcile;
-use crate::domain::service::instances::update_limits::UpdateLimits;
-use crate::domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
-use crate::store::repo::admin::statuses;
-use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Service as _};
 
 #[derive(Debug)]

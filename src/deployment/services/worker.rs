@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use ordain_config::Settings;
+
 use super::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::worker::api::Worker;
 use crate::actors::worker::{self, MasterAccess, WorkerDependencies, WorkerService};
-use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::transport::{Fault, Service, TransportExt};
 

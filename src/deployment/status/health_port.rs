@@ -6,25 +6,25 @@ use std::time::Duration;
 
 use hyper::header::{ACCEPT, HeaderValue};
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
+use ordain_config::{DatabaseUrl, Settings, TransportKind};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::service::instances::verdict;
+use ordain_domain::service::instances::verdict::HostService;
+use ordain_domain::service::problems::alarm::MIN_VALIDITY;
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::own_host::{self, DnsState, ProcessState};
+use ordain_remote::http::{HttpClient, HttpRequest};
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::STARTING;
 use serde::Deserialize;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::clock::Clock;
-use crate::config::{DatabaseUrl, Settings, TransportKind};
 use crate::deployment::ServiceName;
 use crate::dns::client::{SocketExchange, is_answering};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::instances::status::Health;
-use crate::domain::service::instances::verdict;
-use crate::domain::service::instances::verdict::HostService;
-use crate::domain::service::problems::alarm::MIN_VALIDITY;
-use crate::domain::service::problems::causes;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::own_host::{self, DnsState, ProcessState};
-use crate::health::STARTING;
-use crate::remote::http::{HttpClient, HttpRequest};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::check::Level;
+use ordain_domain::service::problems::finding::ShownFinding;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::report::{Backup, Details, Server, Status, Zone};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::problems::causes;
-use crate::domain::service::problems::check::Level;
-use crate::domain::service::problems::finding::ShownFinding;
 
 #[derive(Deserialize)]
 struct Findings {

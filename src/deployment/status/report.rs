@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::service::instances::verdict::HostService;
+use ordain_domain::service::problems::alarm::LastBackup;
+use ordain_domain::service::problems::check::{Check, Level};
+use ordain_domain::service::problems::finding::{Finding, ShownFinding};
+use ordain_domain::service::problems::own_host::DnsState;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::propagation::PropagationOverview;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::service::instances::status::Health;
-use crate::domain::service::instances::verdict::HostService;
-use crate::domain::service::problems::alarm::LastBackup;
-use crate::domain::service::problems::check::{Check, Level};
-use crate::domain::service::problems::finding::{Finding, ShownFinding};
-use crate::domain::service::problems::own_host::DnsState;
 
 /// The zones in ERROR that the text names.
 const MAX_ZONES: usize = 5;

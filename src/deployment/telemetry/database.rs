@@ -7,18 +7,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::alias::refresh::Phase;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Complaint;
+use ordain_runtime::telemetry::metrics::{Metrics, Samples};
+use ordain_store::repo::admin::gauges;
+use ordain_store::repo::aliases;
+use ordain_store::{Store, StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::actors::reconcile::Next;
-use crate::clock::Clock;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::alias::refresh::Phase;
-use crate::health::Complaint;
-use crate::store::repo::admin::gauges;
-use crate::store::repo::aliases;
-use crate::store::{Store, StoreError, Tx};
-use crate::telemetry::metrics::{Metrics, Samples};
 
 /// The pause after a read, as a multiple of the time that it took.
 const PAUSE_FACTOR: u32 = 50;

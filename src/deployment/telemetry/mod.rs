@@ -5,21 +5,21 @@ mod database;
 use std::sync::Arc;
 
 use coordinator::cluster::Node;
+use ordain_config::Settings;
+use ordain_remote::otlp::Exporter;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::health::Health;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
+use ordain_runtime::telemetry::Telemetry;
+use ordain_runtime::telemetry::metrics::{Metrics, Samples};
+use ordain_runtime::telemetry::traces::{SpanQueue, Tracer};
+use ordain_store::Store;
 use tokio_util::sync::CancellationToken;
 
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Periodic};
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::health::Health;
-use crate::remote::otlp::Exporter;
-use crate::store::Store;
-use crate::sync::spawn::SpawnBoxed as _;
-use crate::telemetry::Telemetry;
-use crate::telemetry::metrics::{Metrics, Samples};
-use crate::telemetry::traces::{SpanQueue, Tracer};
 use crate::transport::{Amqp, Fault};
 
 /// Creates the registry, if a listener will serve it, and the tracer with its exporter, if a collector is configured.

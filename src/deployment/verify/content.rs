@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, lower_names};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::{NSEC3PARAM, RRSIG};
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::published::{self, PublishedSet};
+use ordain_store::{StoreError, Tx};
+
 use crate::dns::client::Arrived;
 use crate::dns::zone::RrSet;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, lower_names};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::{NSEC3PARAM, RRSIG};
-use crate::domain::ids::ZoneId;
-use crate::store::repo::published::{self, PublishedSet};
-use crate::store::{StoreError, Tx};
 
 const PAGE_SIZE: u32 = 1000;
 

@@ -4,56 +4,25 @@
 //! Invariant: at most one map lookup per label, stopping at the first name that does not exist.
 
 use crate::dns::wire::{QName, kind};
-use crate::dns::zone::{Node, NodeView, ZoneData, ZoneView};
+use crate::dns::zone::{NodeView, ZoneView};
 
 /// The result of a lookup.
 #[derive(Debug, Clone, Copy)]
-pub enum Located<'z> {
+pub(super) enum Found<'z> {
     /// The name exists, perhaps without records of its own.
-    Here(&'z Node),
+    Here(NodeView<'z>),
     /// The name does not exist; these records are synthesised for it.
-    Wildcard(&'z Node),
-    /// The name is at or below a zone cut.
-    Cut {
-        /// The node with the NS records.
-        node: &'z Node,
-        /// The label count of the node's name.
-        labels: usize,
-    },
-    /// The name is below a DNAME record.
-    Redirect {
-        /// The node with the DNAME record.
-        node: &'z Node,
-        /// The label count of the node's name.
-        labels: usize,
-    },
+    Wildcard(NodeView<'z>),
+    /// The name is at or below a zone cut. The node has the NS records.
+    Cut(NodeView<'z>),
+    /// The name is below this node's DNAME record.
+    Redirect(NodeView<'z>),
     /// Neither the name nor a wildcard for it exists.
     Nowhere,
 }
 
-/// Looks up `name`, which must be the zone's own name or below it.
-#[must_use]
-pub fn locate<'z>(zone: &'z ZoneData, name: &QName) -> Located<'z> {
-    match find(ZoneView::Full(zone), name) {
-        (Found::Here(NodeView::Full(node)), _) => Located::Here(node),
-        (Found::Wildcard(NodeView::Full(node)), _) => Located::Wildcard(node),
-        (Found::Cut(NodeView::Full(node)), labels) => Located::Cut { node, labels },
-        (Found::Redirect(NodeView::Full(node)), labels) => Located::Redirect { node, labels },
-        _ => Located::Nowhere,
-    }
-}
-
-/// [`Located`] for a zone in either form.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Found<'z> {
-    Here(NodeView<'z>),
-    Wildcard(NodeView<'z>),
-    Cut(NodeView<'z>),
-    Redirect(NodeView<'z>),
-    Nowhere,
-}
-
-/// Like [`locate`]. Also returns the label count of the last existing name on the way.
+/// Looks up `name`, which must be the zone's own name or below it. Also returns the label count of the last existing
+/// name on the way.
 pub(super) fn find<'z>(zone: ZoneView<'z>, name: &QName) -> (Found<'z>, usize) {
     let mut here = zone.apex();
     for labels in zone.origin_labels() + 1..=name.labels() {

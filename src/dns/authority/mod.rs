@@ -7,16 +7,18 @@
 //! - A UDP response never exceeds the client's payload size. The question is echoed byte for byte.
 
 pub(crate) mod causes;
-pub mod lookup;
+pub(crate) mod lookup;
 mod pool_filter;
 mod proof;
 mod reply;
 mod search;
-pub mod unavailable;
-pub mod zone_table;
+pub(crate) mod unavailable;
+pub(crate) mod zone_table;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+
+use ordain_domain::ids::ZoneId;
 
 use self::causes::Cause;
 use self::lookup::{Found, find};
@@ -27,7 +29,6 @@ use self::zone_table::{Cached, ZoneTable};
 use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
 use super::zone::ZoneView;
-use crate::domain::ids::ZoneId;
 
 /// Entries for name compression in one answer.
 const NAME_SLOTS: usize = 64;

@@ -10,11 +10,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::visibility::Visibility;
 use parking_lot::RwLock;
 
 use crate::dns::tsig::Scope;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::visibility::Visibility;
 
 /// Bytes per zone outside the default pool.
 const ENTRY_MEMORY: usize = 56;

@@ -6,6 +6,8 @@
 
 use std::borrow::Cow;
 
+use ordain_domain::dns::name::MAX_WIRE;
+
 use super::causes::{self, Cause};
 use super::lookup::{Found, find};
 use super::proof::Proofs;
@@ -13,7 +15,6 @@ use super::search::{Need, Search};
 use super::{NAME_SLOTS, Subject};
 use crate::dns::wire::{Full, QName, Rcode, Request, Section, Writer, kind, rrsig};
 use crate::dns::zone::{NodeView, SetView, ZoneView};
-use crate::domain::dns::name::MAX_WIRE;
 
 /// The longest CNAME chain that is followed.
 const MAX_ALIASES: usize = 16;

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
+
 use super::zone_table::{Cached, ZoneTable};
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
-use crate::domain::ids::ZoneId;
 
 /// What memory lacks to answer a request.
 #[derive(Debug)]

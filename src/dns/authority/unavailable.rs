@@ -7,11 +7,11 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
 use parking_lot::RwLock;
 
 use crate::dns::wire::QName;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
 
 /// The set of unavailable zones.
 #[derive(Debug, Default)]

@@ -29,6 +29,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::visibility::Visibility;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use uuid::Uuid;
 
@@ -38,9 +41,6 @@ use super::unavailable::Missing;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneVersion};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::visibility::Visibility;
 
 /// Names are spread over this many locks, so that writers rarely block readers.
 const SHARDS: usize = 256;

@@ -11,12 +11,12 @@ use std::time::Duration;
 use futures::future::join;
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, RData, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::alias::refresh::{Answer, Lookup};
 
 use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::alias::refresh::{Answer, Lookup};
 
 /// The time limit for one resolver.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{RData, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::rng;
+use ordain_domain::service::guards::beacon::Beacon;
+use ordain_domain::service::guards::freshness;
+use ordain_domain::time::Timestamp;
 
 use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::rng;
-use crate::domain::service::guards::beacon::Beacon;
-use crate::domain::service::guards::freshness;
-use crate::domain::time::Timestamp;
 
 /// Asks `server` for the beacon `name`, until it responds or the attempts are used up.
 pub(crate) async fn sight(

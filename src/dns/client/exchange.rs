@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use hickory_proto::op::{Message, MessageType, ResponseCode};
+use ordain_domain::dns::host_port::HostPort;
 use thiserror::Error;
 
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
-use crate::domain::dns::host_port::HostPort;
 
 /// Why an exchange failed.
 #[derive(Debug, Error)]

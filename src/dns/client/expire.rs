@@ -5,11 +5,11 @@ use std::time::Duration;
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use hickory_proto::rr::{RData, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 
 /// BIND cuts a zone's expire time to these seconds, which are 24 weeks.
 const BIND_MAX_EXPIRE: u32 = 14_515_200;

@@ -14,31 +14,28 @@ mod referral;
 pub(crate) mod server_addresses;
 mod signatures;
 mod socket;
-mod transfer;
+pub(crate) mod transfer;
 
 use hickory_proto::rr;
 use hickory_proto::serialize::binary::BinDecodable as _;
+use ordain_domain::dns::name::Name;
 
 pub(crate) use self::addresses::AddressClient;
 pub(crate) use self::beacon::{challenge, is_answering, sight};
-#[cfg(feature = "testing")]
+#[cfg(test)]
 pub(crate) use self::exchange::written;
 pub use self::exchange::{DnsRequest, Exchange, ExchangeError, Signed};
 pub(crate) use self::expire::time_left;
-pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
+pub(crate) use self::notify::NotifyError;
+pub use self::notify::{Notify, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
 pub(crate) use self::referral::ask_parent;
 pub(crate) use self::signatures::{check_served, served_keys};
 pub use self::socket::SocketExchange;
-#[cfg(feature = "fuzzing")]
-#[doc(hidden)]
-pub use self::transfer::fuzzing;
 pub(crate) use self::transfer::{ALPN_DOT, Incoming, RecordHead};
-pub use self::transfer::{
-    Arrived, ArrivedSet, Assembly, Delta, Fetch, Fetched, TlsClient, TransferError, TransferLimits, Transfers,
-};
-use crate::domain::dns::name::Name;
+pub use self::transfer::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
+pub(crate) use self::transfer::{Assembly, Delta, Fetch, Fetched, TlsClient};
 
 /// Converts a name to hickory's type.
 fn wire_name(name: &Name) -> Result<rr::Name, ExchangeError> {

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Record, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::rng;
 use thiserror::Error;
 use tokio::time::{Instant, sleep_until};
 
 use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::rng;
 
 /// Why a NOTIFY failed.
 #[derive(Debug, Error)]

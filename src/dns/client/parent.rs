@@ -13,11 +13,11 @@ use futures::future::join_all;
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, RData, RecordType};
 use hickory_proto::serialize::binary::BinEncodable as _;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A parent with more NS hosts is not checked.

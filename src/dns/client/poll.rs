@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{RData, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::threshold::Answer;
 
 use super::exchange::{DnsRequest, Exchange, ExchangeError};
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer;
 
 /// The result of a SOA poll.
 #[derive(Debug)]

@@ -8,15 +8,15 @@ use std::net::IpAddr;
 use futures::future::{join, join_all};
 use hickory_proto::rr::{self, RecordType};
 use hickory_proto::serialize::binary::BinEncodable as _;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type;
+use ordain_domain::zone::parent::{Parent, Servers};
 
 use super::exchange::Exchange;
 use super::parent::Client;
 use super::wire_name;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type;
-use crate::domain::zone::parent::{Parent, Servers};
 
 /// The parent's NS hosts that are asked. A tenant chooses the parent, and so how many it has.
 const MAX_HOSTS: usize = 4;

@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use nix::sys::socket::SockaddrStorage;
+use ordain_runtime::sync::host_lookups::HostLookups;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-
-use crate::sync::host_lookups::HostLookups;
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(60);
@@ -34,13 +33,13 @@ pub(crate) fn of_interfaces() -> Vec<IpAddr> {
 
 /// Resolves one set of hosts, at most once a minute unless the set changes.
 #[derive(Debug, Default)]
-pub(crate) struct ServerAddresses {
+pub struct ServerAddresses {
     lookups: HostLookups,
     last: Mutex<Option<(Instant, Addresses)>>,
 }
 
 impl ServerAddresses {
-    pub(crate) async fn of(&self, hosts: BTreeSet<String>) -> Addresses {
+    pub async fn of(&self, hosts: BTreeSet<String>) -> Addresses {
         let mut last = self.last.lock().await;
         let known = match &*last {
             Some((at, known)) if at.elapsed() < LOOKUP_INTERVAL && known.keys().eq(&hosts) => {

@@ -9,16 +9,16 @@ use hickory_proto::dnssec::rdata::{DNSSECRData, RRSIG};
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{self, DNSClass, RData, Record, RecordType};
 use hickory_proto::serialize::binary::{BinDecoder, BinEncodable as _, Restrict};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::newer_copy::ServedKeys;
+use ordain_domain::dnssec::served::{Discrepancy, Expected};
+use ordain_domain::time::Timestamp;
 
 use super::exchange::{DnsRequest, Exchange};
 use super::wire_name;
 use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::ServedKeys;
-use crate::domain::dnssec::served::{Discrepancy, Expected};
-use crate::domain::time::Timestamp;
 
 /// The size that resolvers ask for, which avoids fragments.
 const UDP_PAYLOAD: u16 = 1232;

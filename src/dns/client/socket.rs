@@ -20,6 +20,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode, ResponseCode};
 use nix::libc;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_runtime::sync::bounded::Bounded;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, UdpSocket};
@@ -29,9 +32,6 @@ use tokio::time::timeout;
 use super::exchange::{DnsRequest, Exchange, ExchangeError, mismatch, written};
 use super::transfer::{Arrived, Fetch, Fetched, TransferError, TransferLimits, Transfers, fetch};
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::sync::bounded::Bounded;
 
 const MAX_SOCKETS: usize = 1024;
 /// The socket limit for a server and opcode whose last request timed out.

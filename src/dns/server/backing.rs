@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
 use thiserror::Error;
 
 use crate::dns::authority::Peer;
@@ -10,9 +13,6 @@ use crate::dns::tsig::Keyring;
 use crate::dns::wire::{QName, Rcode};
 use crate::dns::xfr::ixfr::Difference;
 use crate::dns::zone::RrSet;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
 
 /// The source of the zones in memory.
 #[async_trait]
@@ -41,7 +41,7 @@ pub trait Backing: Send + Sync + 'static {
 }
 
 /// RRsets with their owner names.
-pub type Sets = Vec<(Name, RrSet)>;
+pub(crate) type Sets = Vec<(Name, RrSet)>;
 
 /// Reads one version of a zone in pages.
 #[async_trait]

@@ -6,15 +6,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::service::guards::beacon::{self, Beacon};
+use ordain_domain::service::guards::freshness;
+use ordain_domain::time::Timestamp;
 use parking_lot::RwLock;
 use tokio::time::Instant;
 
 use crate::dns::wire::{Names, Rcode, Request, Section, Writer, class};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::service::guards::beacon::{self, Beacon};
-use crate::domain::service::guards::freshness;
-use crate::domain::time::Timestamp;
 
 const TXT: u16 = 16;
 /// The labels of [`beacon::name`]. A challenge has one more.

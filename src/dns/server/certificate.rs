@@ -8,13 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use ordain_runtime::health::Condition;
+use ordain_runtime::tls;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-
-use crate::health::Condition;
-use crate::tls;
 
 pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 

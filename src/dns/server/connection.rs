@@ -31,7 +31,7 @@ const PREFIX: usize = 2;
 
 /// Serves a connection until the client closes it or idles too long, or until `stop` is cancelled and all received
 /// requests are answered.
-pub async fn serve_connection<S>(
+pub(crate) async fn serve_connection<S>(
     stream: S,
     peer: Peer,
     responder: Arc<Responder>,

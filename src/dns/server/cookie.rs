@@ -4,9 +4,8 @@
 
 use std::net::IpAddr;
 
+use ordain_config::CookieSecret;
 use siphasher::sip::SipHasher24;
-
-use crate::config::CookieSecret;
 
 /// Version 1 and the reserved octets.
 const VERSION: [u8; 4] = [1, 0, 0, 0];

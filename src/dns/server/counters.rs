@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use ordain_runtime::telemetry::metrics::Samples;
+
 use super::threads::MAX_THREADS;
 use crate::dns::authority::TransportProtocol;
-use crate::telemetry::metrics::Samples;
 
 /// The response codes that fit into the header. Extended codes are counted by their low four bits.
 const RCODES: [&str; 11] = [

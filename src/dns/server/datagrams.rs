@@ -19,9 +19,8 @@ use nix::sys::socket::{
     ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, RecvMsg, SockaddrStorage, recvmmsg,
     sendmmsg, setsockopt, sockopt,
 };
+use ordain_runtime::sync::listen::allow_missing_address;
 use socket2::{Domain, Socket, Type};
-
-use crate::sync::listen::allow_missing_address;
 
 /// Datagrams per system call.
 const BATCH: usize = 32;

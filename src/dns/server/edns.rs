@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::ids::ZoneId;
 
 use super::cookie::Cookie;
 use super::on_demand::shows_serial;
@@ -16,7 +17,6 @@ use super::responder::Responder;
 use crate::dns::authority::{Peer, Subject, TransportProtocol};
 use crate::dns::wire::options::{COOKIE, EXPIRE, ExtendedError, NSID, OPTION_HEADER, Options};
 use crate::dns::wire::{Rcode, Request};
-use crate::domain::ids::ZoneId;
 
 /// How long a zone stays valid without its masters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

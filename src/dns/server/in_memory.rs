@@ -10,18 +10,18 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name as HickoryName, Record, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 use tokio::time::timeout;
 
 use super::responder::Responder;
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::client::{DnsRequest, Exchange, ExchangeError, written};
 use crate::dns::fake_server::TransferSource;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 
 /// Sends every request to one responder, whatever the server address.
 #[derive(Clone)]
-pub struct Unplugged {
+pub(crate) struct Unplugged {
     responder: Arc<Responder>,
     from: SocketAddr,
 }
@@ -35,7 +35,7 @@ impl fmt::Debug for Unplugged {
 impl Unplugged {
     /// A client at `from`.
     #[must_use]
-    pub const fn new(responder: Arc<Responder>, from: SocketAddr) -> Self {
+    pub(crate) const fn new(responder: Arc<Responder>, from: SocketAddr) -> Self {
         Self { responder, from }
     }
 

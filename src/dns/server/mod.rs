@@ -23,7 +23,7 @@ mod counters;
 mod datagrams;
 mod edns;
 pub(crate) mod encrypted;
-#[cfg(feature = "testing")]
+#[cfg(test)]
 mod in_memory;
 mod on_demand;
 mod pending;
@@ -44,31 +44,31 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use backing::Sets;
+pub use backing::{Backing, BackingError, InMemory, ZoneReader};
+#[cfg(test)]
+pub(crate) use connection::serve_connection;
+use datagrams::Datagrams;
+pub(crate) use edns::{Expiry, ExpirySource};
+#[cfg(test)]
+pub(crate) use in_memory::Unplugged;
 use nix::errno::Errno;
+pub(crate) use on_demand::ZoneSource;
+use ordain_config::MdnsConfig;
+use ordain_runtime::sync::listen::{allow_missing_address, is_missing, lacks_ip_version};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use pending::Pending;
+pub(crate) use responder::Reply;
+pub use responder::Responder;
+pub(crate) use signed::{Updates, ZoneKey};
 use socket2::SockRef;
 use thiserror::Error;
+use threads::Threads;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
-
-use datagrams::Datagrams;
-use pending::Pending;
-use threads::Threads;
 use waiting_room::WaitingRoom;
-
-pub use backing::{Backing, BackingError, InMemory, Sets, ZoneReader};
-pub use connection::serve_connection;
-pub(crate) use edns::{Expiry, ExpirySource};
-#[cfg(feature = "testing")]
-pub use in_memory::Unplugged;
-pub(crate) use on_demand::ZoneSource;
-pub use responder::{Reply, Responder};
-pub(crate) use signed::{Updates, ZoneKey};
-
-use crate::config::MdnsConfig;
-use crate::sync::listen::{allow_missing_address, is_missing, lacks_ip_version};
-use crate::sync::spawn::spawn_boxed;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;

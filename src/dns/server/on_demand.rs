@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
 use tokio::time::timeout;
 
 use super::edns::Client;
@@ -14,7 +15,6 @@ use super::shares::Claim;
 use crate::dns::authority::zone_table::Pinned;
 use crate::dns::authority::{Need, Outcome, Peer, Subject, causes};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, kind};
-use crate::domain::dns::name::Name;
 
 /// Enough for the longest alias chain, the parent zone and zones of the same name in many pools.
 const MAX_READS: usize = 64;

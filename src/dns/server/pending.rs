@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use ordain_runtime::sync::batcher::{Batcher, Runner};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::runtime::Handle;
 use tokio_util::task::TaskTracker;
 
@@ -14,8 +16,6 @@ use super::responder::{Reply, Responder};
 use super::waiting_room::Place;
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::wire::QName;
-use crate::sync::batcher::{Batcher, Runner};
-use crate::sync::spawn::SpawnBoxed as _;
 
 #[derive(Debug)]
 pub(super) struct PendingRequest {

@@ -11,7 +11,7 @@ use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-use crate::config::RateLimitConfig;
+use ordain_config::RateLimitConfig;
 
 /// 4 MiB.
 const COUNTERS: usize = 1 << 19;
@@ -74,11 +74,11 @@ impl RateLimiter {
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::Settings;
     use serde_json::{Value, json};
 
     use super::Verdict::{Drop, Send, Slip};
     use super::*;
-    use crate::config::Settings;
 
     fn limiter(keys: Value) -> RateLimiter {
         let mut tree = json!({"mdns": {}});

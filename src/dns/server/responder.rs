@@ -7,6 +7,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ordain_config::Network;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
 use tokio::sync::mpsc;
 
 use super::backing::Backing;
@@ -20,13 +23,10 @@ use super::refusals::RefusalLog;
 use super::shares::{Claim, PerLane};
 use super::signed::Updates;
 use super::waiting_room::WaitingRoom;
-use crate::clock::Clock;
-use crate::config::Network;
 use crate::dns::authority::{Authority, Outcome, Peer, TransportProtocol, causes};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::dns::xfr::axfr_cache::PackedZones;
 use crate::dns::xfr::{TransferRequest, in_one_datagram};
-use crate::sync::fair_limit::{FairLimit, Limits};
 
 /// The capacity of the message channel in [`Responder::exchange`].
 const EXCHANGE_QUEUE: usize = 16;

@@ -22,17 +22,17 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::Network;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::fair_limit::Permit;
 use tokio::time::timeout;
 
 use super::responder::Responder;
 use super::waiting_room::{Place, WaitingRoom};
-use crate::config::Network;
 use crate::dns::authority::{Peer, TransportProtocol, causes};
 use crate::dns::tsig::Scope;
 use crate::dns::wire::{Opcode, Rcode, Request, kind};
 use crate::dns::xfr::Tenant;
-use crate::domain::ids::ZoneId;
-use crate::sync::fair_limit::Permit;
 
 /// Concurrent reads that are not batched: of one client or topic, and of a lane.
 const READS_PER_CLIENT: usize = 2;

@@ -10,6 +10,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{ProjectId, UpdateKeyId, ZoneId};
+use ordain_domain::zone::update::Update;
+use ordain_runtime::sync::fair_limit::Permit;
 
 use super::backing::BackingError;
 use super::responder::{Reply, Responder};
@@ -19,10 +23,6 @@ use crate::dns::tsig::{Keyring, Rejection, Scope, Signature, Verified, error, ve
 use crate::dns::update::{self, Failure};
 use crate::dns::wire::options::ExtendedError;
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
-use crate::domain::zone::update::Update;
-use crate::sync::fair_limit::Permit;
 
 /// An update key, ready for verification.
 #[derive(Debug)]

@@ -5,12 +5,13 @@
 
 use std::hash::Hash;
 
+use ordain_config::MdnsConfig;
+
 use super::cookie::Cookies;
 use super::edns::Client;
 use super::rate_limit::{RateLimiter, Verdict};
 use super::responder::Responder;
 use super::shares::{Topic, Work};
-use crate::config::MdnsConfig;
 use crate::dns::authority::{Peer, Subject, TransportProtocol};
 use crate::dns::wire::options::{COOKIE, Options};
 use crate::dns::wire::{Opcode, Refusal, Request, flag, head, opt_with_number};

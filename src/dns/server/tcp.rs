@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use rustls::ProtocolVersion;
 use tokio::net::{TcpListener, TcpStream};
@@ -23,7 +24,6 @@ use super::encrypted::https;
 use super::responder::Responder;
 use super::shares::subscriber;
 use crate::dns::authority::{Peer, TransportProtocol};
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// The delay after a failed accept, for example when out of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);

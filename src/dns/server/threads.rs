@@ -11,13 +11,13 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::datagrams::Datagrams;
 use super::udp::Receiver;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// The number of threads for each address is limited because each has a socket and buffers of its own.
 pub(super) const MAX_THREADS: usize = 32;

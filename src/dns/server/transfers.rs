@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
 use thiserror::Error;
 use tokio::sync::mpsc;
 
@@ -19,7 +20,6 @@ use crate::dns::authority::causes;
 use crate::dns::xfr::ixfr::Difference;
 use crate::dns::xfr::{Frames, Seal, TransferRequest, what_changed, whole_zone};
 use crate::dns::zone::RrSet;
-use crate::domain::dns::name::Name;
 
 /// How long a transfer waits for a free slot.
 const TRANSFER_SLOT_TIMEOUT: Duration = Duration::from_secs(10);

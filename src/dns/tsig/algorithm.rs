@@ -5,8 +5,7 @@
 use std::fmt;
 
 use hmac::{Hmac, Mac as _};
-
-use crate::domain::dns::tsig_key::TsigAlgorithm;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
 
 /// The algorithm's name (RFC 8945, section 6) in lower-case wire form.
 pub(super) const fn wire_name(algorithm: TsigAlgorithm) -> &'static [u8] {

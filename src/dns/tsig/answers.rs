@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use ordain_runtime::clock::Clock;
 use thiserror::Error;
 
 use super::algorithm::Mac;
@@ -12,7 +13,6 @@ use super::key::Key;
 use super::record::{Malformed, Signature};
 use super::sign::{put_timers, put_variables, put_with_length};
 use super::{error, seconds};
-use crate::clock::Clock;
 
 /// Messages in a row that may come without a signature.
 const MAX_UNSIGNED: u32 = 99;

@@ -6,11 +6,11 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey};
 use thiserror::Error;
 
 use super::algorithm::{Mac, length, wire_name};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey};
 
 /// Why a key cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

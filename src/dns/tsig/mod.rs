@@ -18,31 +18,33 @@ mod sign;
 #[cfg(test)]
 mod tests;
 
-pub use self::answers::{AnswerError, Answers};
-pub use self::key::{Key, KeyError};
-pub use self::record::{Malformed, Signature};
-pub use self::request::{Rejection, Verified, verify};
+use ordain_domain::time::Timestamp;
+
+pub(crate) use self::answers::{AnswerError, Answers};
+pub use self::key::Key;
+pub(crate) use self::record::Signature;
+pub(crate) use self::request::{Rejection, Verified, verify};
 pub use self::ring::{Keyring, Scope};
-pub use self::sign::{ReplySigner, SignedBy};
-use crate::domain::time::Timestamp;
+pub(crate) use self::sign::ReplySigner;
+pub use self::sign::SignedBy;
 
 /// Seconds that the clocks of the two sides may differ (RFC 8945, section 10).
-pub const FUDGE: u16 = 300;
+pub(crate) const FUDGE: u16 = 300;
 
 /// TSIG error codes (RFC 8945, section 3).
-pub mod error {
+pub(crate) mod error {
     /// The MAC is wrong.
-    pub const BADSIG: u16 = 16;
+    pub(crate) const BADSIG: u16 = 16;
     /// The key is not known, or not with this algorithm.
-    pub const BADKEY: u16 = 17;
+    pub(crate) const BADKEY: u16 = 17;
     /// It was signed too long ago, or in the future.
-    pub const BADTIME: u16 = 18;
+    pub(crate) const BADTIME: u16 = 18;
     /// The MAC is truncated.
-    pub const BADTRUNC: u16 = 22;
+    pub(crate) const BADTRUNC: u16 = 22;
 
     /// The name of an error.
     #[must_use]
-    pub fn name(number: u16) -> String {
+    pub(crate) fn name(number: u16) -> String {
         match number {
             BADSIG => "BADSIG".to_owned(),
             BADKEY => "BADKEY".to_owned(),

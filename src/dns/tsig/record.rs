@@ -21,7 +21,7 @@ pub struct Malformed;
 
 /// The fields of a TSIG record (RFC 8945, section 4.2).
 #[derive(Debug)]
-pub struct Signature<'m> {
+pub(crate) struct Signature<'m> {
     message: &'m [u8],
     /// Where the record begins.
     start: usize,
@@ -48,7 +48,7 @@ impl<'m> Signature<'m> {
     ///
     /// # Errors
     /// If there is one but not as the last record, or if the message or it cannot be read.
-    pub fn find(message: &'m [u8]) -> Result<Option<Self>, Malformed> {
+    pub(crate) fn find(message: &'m [u8]) -> Result<Option<Self>, Malformed> {
         let mut cursor = Cursor { message, at: 4 };
         let mut count = || cursor.u16().ok_or(Malformed);
         let (questions, answers, authorities, additionals) = (count()?, count()?, count()?, count()?);
@@ -96,7 +96,7 @@ impl<'m> Signature<'m> {
 
     /// Octets of the message without the signature.
     #[must_use]
-    pub const fn signed_length(&self) -> usize {
+    pub(crate) const fn signed_length(&self) -> usize {
         self.start
     }
 

@@ -5,18 +5,19 @@
 
 use std::sync::Arc;
 
+use ordain_runtime::clock::Clock;
+
 use super::record::{Malformed, Signature};
 use super::ring::{Keyring, Scope};
 use super::sign::{Fields, ReplySigner, append, put_variables};
 use super::{error, seconds};
-use crate::clock::Clock;
 
 /// The shortest MAC that any algorithm allows (RFC 8945, section 5.2.2.1).
 const MIN_MAC_LENGTH: usize = 10;
 
 /// A request that is signed by a known key.
 #[derive(Debug)]
-pub struct Verified {
+pub(crate) struct Verified {
     /// The zones that the key opens.
     pub scope: Scope,
     /// Signs the answer.
@@ -25,7 +26,7 @@ pub struct Verified {
 
 /// Why a signed request was rejected.
 #[derive(Debug)]
-pub enum Rejection {
+pub(crate) enum Rejection {
     /// It cannot be read: FORMERR, without a signature.
     Malformed,
     /// NOTAUTH, with an error in a TSIG record without a MAC.
@@ -48,7 +49,7 @@ pub enum Rejection {
 impl Rejection {
     /// The error of the TSIG record; zero if there is none.
     #[must_use]
-    pub const fn error(&self) -> u16 {
+    pub(crate) const fn error(&self) -> u16 {
         match self {
             Self::Malformed => 0,
             Self::Unsigned { error, .. } | Self::Signed(_, error) => *error,
@@ -57,12 +58,12 @@ impl Rejection {
 
     /// True if reloading the keys may help.
     #[must_use]
-    pub const fn concerns_key(&self) -> bool {
+    pub(crate) const fn concerns_key(&self) -> bool {
         matches!(self, Self::Unsigned { .. })
     }
 
     /// Appends the error's TSIG record to the response that starts at `start`.
-    pub fn seal(mut self, buffer: &mut Vec<u8>, start: usize) {
+    pub(crate) fn seal(mut self, buffer: &mut Vec<u8>, start: usize) {
         match &mut self {
             Self::Malformed => {}
             Self::Unsigned { key, algorithm, time, fudge, error } => {
@@ -75,7 +76,7 @@ impl Rejection {
 }
 
 /// Verifies a request's signature; `None` if it has none.
-pub fn verify(message: &[u8], keys: &Keyring, clock: Clock) -> Result<Option<Verified>, Rejection> {
+pub(crate) fn verify(message: &[u8], keys: &Keyring, clock: Clock) -> Result<Option<Verified>, Rejection> {
     let signature = match Signature::find(message) {
         Ok(Some(signature)) => signature,
         Ok(None) => return Ok(None),

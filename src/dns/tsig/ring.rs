@@ -6,9 +6,10 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
+use ordain_domain::dns::tsig_key::{TsigKey, TsigScope};
+use ordain_domain::ids::{PoolId, ZoneId};
+
 use super::key::Key;
-use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
-use crate::domain::ids::{PoolId, ZoneId};
 
 /// The zones that a key opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
+use ordain_runtime::clock::Clock;
+
 use super::algorithm::Mac;
 use super::answers::Answers;
 use super::key::Key;
 use super::record::ADDITIONAL;
 use super::{FUDGE, error, seconds, six};
-use crate::clock::Clock;
 
 const TSIG: u16 = 250;
 const CLASS_ANY: u16 = 255;

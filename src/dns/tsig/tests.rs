@@ -1,11 +1,12 @@
 //! Known-answer tests, and every way in which a signature can be invalid.
 
 use base64::Engine as _;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_domain::ids::PoolId;
+use ordain_runtime::clock::Clock;
 
+use super::key::KeyError;
 use super::*;
-use crate::clock::Clock;
-use crate::domain::dns::tsig_key::TsigAlgorithm;
-use crate::domain::ids::PoolId;
 
 const NAME: &str = "Key.example";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";

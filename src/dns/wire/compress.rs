@@ -3,7 +3,7 @@
 //! Invariants: an entry is the offset, below 2^14, of a name in the current message. Lookups and inserts take bounded
 //! time for any names.
 
-use crate::domain::dns::name::MAX_WIRE;
+use ordain_domain::dns::name::MAX_WIRE;
 
 /// The most slots probed for one suffix.
 const PROBES: usize = 8;
@@ -12,7 +12,7 @@ const POINTER_LIMIT: usize = 0x4000;
 
 /// The names already written into a message; `SLOTS` is a power of two.
 #[derive(Debug, Clone)]
-pub struct Names<const SLOTS: usize> {
+pub(crate) struct Names<const SLOTS: usize> {
     slots: [u16; SLOTS],
     keep_case: bool,
 }
@@ -20,24 +20,24 @@ pub struct Names<const SLOTS: usize> {
 impl<const SLOTS: usize> Names<SLOTS> {
     /// For query responses: compression ignores case, so names take the case of the question.
     #[must_use]
-    pub const fn any_case() -> Self {
+    pub(crate) const fn any_case() -> Self {
         Self { slots: [0; SLOTS], keep_case: false }
     }
 
     /// For transfers: every name keeps its case.
     #[must_use]
-    pub const fn keeping_case() -> Self {
+    pub(crate) const fn keeping_case() -> Self {
         Self { slots: [0; SLOTS], keep_case: true }
     }
 
     /// Forgets all names: a new message begins.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.slots.fill(0);
     }
 
     /// Appends the uncompressed wire name `name` to `message`, which begins at octet `start` of the buffer, replacing
     /// its longest known suffix by a pointer.
-    pub fn write(&mut self, buffer: &mut Vec<u8>, start: usize, name: &[u8]) {
+    pub(crate) fn write(&mut self, buffer: &mut Vec<u8>, start: usize, name: &[u8]) {
         let base = buffer.len();
         let mut at = 0;
         while let Some(suffix @ [length @ 1..=u8::MAX, ..]) = name.get(at..).filter(|_| at < MAX_WIRE) {

@@ -1,71 +1,71 @@
 //! IANA's numbers for header flags, opcodes, response codes, classes and types.
 
 /// Bits of the header's second 16-bit word (RFC 1035, section 4.1.1; RFC 4035, section 3.1.6).
-pub mod flag {
+pub(crate) mod flag {
     /// A response.
-    pub const QR: u16 = 0x8000;
+    pub(crate) const QR: u16 = 0x8000;
     /// Authoritative answer.
-    pub const AA: u16 = 0x0400;
+    pub(crate) const AA: u16 = 0x0400;
     /// Truncated.
-    pub const TC: u16 = 0x0200;
+    pub(crate) const TC: u16 = 0x0200;
     /// Recursion desired.
-    pub const RD: u16 = 0x0100;
+    pub(crate) const RD: u16 = 0x0100;
     /// Checking disabled.
-    pub const CD: u16 = 0x0010;
+    pub(crate) const CD: u16 = 0x0010;
     /// The opcode mask.
-    pub const OPCODE: u16 = 0x7800;
+    pub(crate) const OPCODE: u16 = 0x7800;
 }
 
 /// Classes.
-pub mod class {
+pub(crate) mod class {
     /// The Internet.
-    pub const IN: u16 = 1;
+    pub(crate) const IN: u16 = 1;
 }
 
 /// Meta-types, and the types that the server interprets.
-pub mod kind {
+pub(crate) mod kind {
     /// Address.
-    pub const A: u16 = 1;
+    pub(crate) const A: u16 = 1;
     /// Name server.
-    pub const NS: u16 = 2;
+    pub(crate) const NS: u16 = 2;
     /// Alias.
-    pub const CNAME: u16 = 5;
+    pub(crate) const CNAME: u16 = 5;
     /// Start of authority.
-    pub const SOA: u16 = 6;
+    pub(crate) const SOA: u16 = 6;
     /// Pointer.
-    pub const PTR: u16 = 12;
+    pub(crate) const PTR: u16 = 12;
     /// Mail exchange.
-    pub const MX: u16 = 15;
+    pub(crate) const MX: u16 = 15;
     /// IPv6 address.
-    pub const AAAA: u16 = 28;
+    pub(crate) const AAAA: u16 = 28;
     /// Service.
-    pub const SRV: u16 = 33;
+    pub(crate) const SRV: u16 = 33;
     /// Redirects a subtree (RFC 6672).
-    pub const DNAME: u16 = 39;
+    pub(crate) const DNAME: u16 = 39;
     /// EDNS (RFC 6891).
-    pub const OPT: u16 = 41;
+    pub(crate) const OPT: u16 = 41;
     /// Delegation signer: the one type that the parent answers (RFC 4035, section 3.1.4.1).
-    pub const DS: u16 = 43;
+    pub(crate) const DS: u16 = 43;
     /// Signature of an RRset (RFC 4034).
-    pub const RRSIG: u16 = 46;
+    pub(crate) const RRSIG: u16 = 46;
     /// Next name of a signed zone (RFC 4034).
-    pub const NSEC: u16 = 47;
+    pub(crate) const NSEC: u16 = 47;
     /// Next hashed name of a signed zone (RFC 5155).
-    pub const NSEC3: u16 = 50;
+    pub(crate) const NSEC3: u16 = 50;
     /// The parameters of a zone's NSEC3 records.
-    pub const NSEC3PARAM: u16 = 51;
+    pub(crate) const NSEC3PARAM: u16 = 51;
     /// The first query type or meta-type (RFC 6895, section 3.1).
-    pub const FIRST_META: u16 = 128;
+    pub(crate) const FIRST_META: u16 = 128;
     /// Marks a name that does not exist, in the bitmap of an NSEC record. It cannot be queried (RFC 9824).
     pub(crate) const NXNAME: u16 = 128;
     /// Signature of a message (RFC 8945).
-    pub const TSIG: u16 = 250;
+    pub(crate) const TSIG: u16 = 250;
     /// Incremental transfer (RFC 1995).
-    pub const IXFR: u16 = 251;
+    pub(crate) const IXFR: u16 = 251;
     /// Transfer (RFC 5936).
-    pub const AXFR: u16 = 252;
+    pub(crate) const AXFR: u16 = 252;
     /// Any type (RFC 8482).
-    pub const ANY: u16 = 255;
+    pub(crate) const ANY: u16 = 255;
 }
 
 /// The supported opcodes.

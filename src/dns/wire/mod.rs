@@ -11,9 +11,10 @@ mod request;
 pub(crate) mod rrsig;
 mod writer;
 
-pub use compress::Names;
-pub use header::{Opcode, Rcode, class, flag, kind};
+pub(crate) use compress::Names;
+pub(crate) use header::{Opcode, Rcode, class, flag, kind};
 pub use qname::QName;
-pub use request::{Edns, Question, Refusal, Request, Unreadable};
-pub use writer::{Full, Section, Writer};
+pub use request::Request;
+pub(crate) use request::{Edns, Refusal, Unreadable};
+pub(crate) use writer::{Full, Section, Writer};
 pub(crate) use writer::{append_record, head, opt, opt_with_number, put};

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::domain::dns::name::{MAX_LABEL, MAX_WIRE, Name};
+use ordain_domain::dns::name::{MAX_LABEL, MAX_WIRE, Name};
 
 /// A name in lower-case wire form, with its label boundaries; lives on the stack.
 #[derive(Clone)]

@@ -3,12 +3,12 @@
 //! Invariants: a `Request` has exactly one question; every record of the message was walked to its end; at most one
 //! OPT record, owned by the root (RFC 6891, section 6.1.1); a TSIG record is the last one (RFC 8945, section 5.1).
 
-use crate::dns::cursor::{Cursor, Record};
-use crate::dns::tsig::Scope;
-use crate::domain::dns::serial::Serial;
+use ordain_domain::dns::serial::Serial;
 
 use super::header::{Opcode, Rcode, flag, kind};
 use super::qname::QName;
+use crate::dns::cursor::{Cursor, Record};
+use crate::dns::tsig::Scope;
 
 /// A well-formed request.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use super::compress::Names;
 use super::header::{Rcode, class, flag, kind};
 use super::request::{Edns, Refusal, Request};
 use super::rrsig;
-use crate::dns::zone::{RrSet, SetView};
+use crate::dns::zone::SetView;
 
 /// Octets of an OPT record without options.
 const OPT_SIZE: usize = 11;
@@ -15,11 +15,11 @@ const HEADER_SIZE: usize = 12;
 
 /// The message has no room for the record; it was not written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Full;
+pub(crate) struct Full;
 
 /// The part of a message that a record goes to. Sections are written in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Section {
+pub(crate) enum Section {
     Answer,
     /// The SOA or NS records of the zone.
     Authority,
@@ -29,7 +29,7 @@ pub enum Section {
 
 /// A response being written at the end of a buffer.
 #[derive(Debug)]
-pub struct Writer<'o, const SLOTS: usize> {
+pub(crate) struct Writer<'o, const SLOTS: usize> {
     buffer: &'o mut Vec<u8>,
     names: &'o mut Names<SLOTS>,
     start: usize,
@@ -44,7 +44,7 @@ pub struct Writer<'o, const SLOTS: usize> {
 impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     /// Starts a response of at most `limit` octets. `names` must be empty. `payload` goes into the OPT record, if the
     /// request had one.
-    pub fn reply(
+    pub(crate) fn reply(
         buffer: &'o mut Vec<u8>,
         names: &'o mut Names<SLOTS>,
         request: &Request<'_>,
@@ -71,12 +71,12 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     }
 
     /// Sets the AA bit.
-    pub fn authoritative(&mut self) {
+    pub(crate) fn authoritative(&mut self) {
         self.flags |= flag::AA;
     }
 
     /// Clears the AA bit.
-    pub fn unauthoritative(&mut self) {
+    pub(crate) fn unauthoritative(&mut self) {
         self.flags &= !flag::AA;
     }
 
@@ -84,7 +84,7 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     ///
     /// # Errors
     /// If it does not fit. After that no more records can be added.
-    pub fn record(
+    pub(crate) fn record(
         &mut self,
         section: Section,
         owner: &[u8],
@@ -108,11 +108,6 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     ///
     /// # Errors
     /// If they do not fit. After that no more records can be added.
-    pub fn set(&mut self, section: Section, owner: &[u8], set: &RrSet) -> Result<(), Full> {
-        self.set_view(section, owner, set.view())
-    }
-
-    /// Like [`Self::set`].
     pub(crate) fn set_view(&mut self, section: Section, owner: &[u8], set: SetView<'_>) -> Result<(), Full> {
         let mark = self.buffer.len();
         let counts = self.counts;
@@ -127,13 +122,13 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     }
 
     /// Removes all records.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.buffer.truncate(self.after_question);
         self.counts = [1, 0, 0, 0];
     }
 
     /// Removes all records and sets TC, so that the client retries over TCP (RFC 2181, section 9).
-    pub fn truncate(&mut self) {
+    pub(crate) fn truncate(&mut self) {
         self.clear();
         self.flags |= flag::TC;
     }
@@ -145,7 +140,7 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     }
 
     /// Completes the message.
-    pub fn finish(mut self, rcode: Rcode) {
+    pub(crate) fn finish(mut self, rcode: Rcode) {
         if let Some((edns, payload)) = self.edns {
             opt(self.buffer, edns, payload, rcode);
             if let Some(count) = self.counts.last_mut() {

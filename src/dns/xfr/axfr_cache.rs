@@ -6,12 +6,12 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
+use ordain_domain::ids::ZoneId;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{TooLarge, TransferRequest, part_of_zone};
 use crate::dns::zone::{Part, PartMark, ZoneData};
-use crate::domain::ids::ZoneId;
 
 /// The cache size. As much again may be held by the zone being packed.
 const MAX_CACHE_SIZE: usize = 28 << 20;
@@ -21,7 +21,7 @@ const MAX_SEAL: usize = 512;
 const MIN_RECORDS: usize = 2000;
 
 /// A transfer message without its request-specific fields.
-pub type Message = Arc<Vec<u8>>;
+pub(crate) type Message = Arc<Vec<u8>>;
 
 /// The messages of one part of a zone, or of the closing SOA.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ struct PackedPart {
 
 /// A cached version of a zone.
 #[derive(Debug)]
-pub struct Packed {
+pub(crate) struct Packed {
     id: ZoneId,
     version: Weak<ZoneData>,
     parts: Vec<PackedPart>,
@@ -41,7 +41,7 @@ pub struct Packed {
 
 impl Packed {
     /// All messages.
-    pub fn messages(&self) -> impl Iterator<Item = &Message> + Send {
+    pub(crate) fn messages(&self) -> impl Iterator<Item = &Message> + Send {
         self.parts.iter().flat_map(|part| &part.messages)
     }
 
@@ -52,7 +52,7 @@ impl Packed {
 
 /// The cached zones, most recently used last.
 #[derive(Debug)]
-pub struct PackedZones {
+pub(crate) struct PackedZones {
     cached: Mutex<VecDeque<Arc<Packed>>>,
     packing_permit: Semaphore,
 }
@@ -66,7 +66,7 @@ impl Default for PackedZones {
 impl PackedZones {
     /// This version's messages, if cached.
     #[must_use]
-    pub fn get(&self, zone: &Arc<ZoneData>) -> Option<Arc<Packed>> {
+    pub(crate) fn get(&self, zone: &Arc<ZoneData>) -> Option<Arc<Packed>> {
         let mut all = self.cached.lock();
         let index = all.iter().position(|cached| cached.is_of(zone))?;
         let cached = all.remove(index)?;
@@ -75,7 +75,7 @@ impl PackedZones {
     }
 
     /// Starts caching this version, unless it is small or another zone is being packed.
-    pub fn begin<'p>(&'p self, zone: &'p Arc<ZoneData>) -> Option<Packing<'p>> {
+    pub(crate) fn begin<'p>(&'p self, zone: &'p Arc<ZoneData>) -> Option<Packing<'p>> {
         let packing_permit =
             (zone.records() >= MIN_RECORDS).then(|| self.packing_permit.try_acquire().ok()).flatten()?;
         let former = self.cached.lock().iter().find(|cached| cached.id == zone.version().id).cloned();
@@ -85,7 +85,7 @@ impl PackedZones {
 
 /// A version that is being packed.
 #[derive(Debug)]
-pub struct Packing<'p> {
+pub(crate) struct Packing<'p> {
     all: &'p PackedZones,
     zone: &'p Arc<ZoneData>,
     former: Option<Arc<Packed>>,
@@ -98,7 +98,7 @@ pub struct Packing<'p> {
 impl Packing<'_> {
     /// The messages of the next part, or of the closing SOA for `None`. Unchanged parts are reused from the cached
     /// version.
-    pub fn part<'r>(
+    pub(crate) fn part<'r>(
         &mut self,
         request: &'r TransferRequest,
         limit: usize,
@@ -120,7 +120,7 @@ impl Packing<'_> {
     }
 
     /// Records a message of the current part.
-    pub fn add(&mut self, message: Message) {
+    pub(crate) fn add(&mut self, message: Message) {
         let has_room = message.len() + MAX_SEAL <= usize::from(u16::MAX);
         self.octets = if has_room { self.octets.saturating_add(message.len()) } else { usize::MAX };
         if self.octets > MAX_CACHE_SIZE {
@@ -131,7 +131,7 @@ impl Packing<'_> {
     }
 
     /// Stores the zone in the cache, once all its messages were added.
-    pub fn keep(self) {
+    pub(crate) fn keep(self) {
         if self.octets > MAX_CACHE_SIZE {
             return;
         }
@@ -173,7 +173,7 @@ mod tests {
         Arc::new(edit.finish().unwrap())
     }
 
-    fn host(n: usize) -> crate::domain::dns::name::Name {
+    fn host(n: usize) -> ordain_domain::dns::name::Name {
         name(&format!("host-{n}.example.org."))
     }
 

@@ -6,9 +6,10 @@ use std::any::Any;
 use std::collections::HashSet;
 use std::fmt;
 
+use ordain_domain::dns::name::Name;
+
 use crate::dns::wire::kind;
 use crate::dns::zone::RrSet;
-use crate::domain::dns::name::Name;
 
 /// The deleted and added records of one RRset.
 #[derive(Debug, Clone, PartialEq, Eq)]

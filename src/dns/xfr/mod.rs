@@ -7,11 +7,13 @@
 //! Invariants: the SOA comes first and last, and all messages are of one version. A failed transfer has no closing SOA,
 //! so the client cannot mistake it for complete.
 
-pub mod axfr_cache;
-pub mod ixfr;
+pub(crate) mod axfr_cache;
+pub(crate) mod ixfr;
 
 use std::sync::Arc;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ProjectId, ZoneId};
 use thiserror::Error;
 
 use self::ixfr::Difference;
@@ -20,8 +22,6 @@ use super::tsig::{ReplySigner, Scope};
 use super::wire::options::{ExtendedError, Options};
 use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put, rrsig};
 use super::zone::{Node, Part, ZoneData};
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
 
 /// The largest message that TCP carries.
 const MAX_MESSAGE: usize = u16::MAX as usize;
@@ -153,13 +153,13 @@ impl TransferRequest {
 /// A record that no message can hold.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("a record of type {kind} is too large for any message")]
-pub struct TooLarge {
+pub(crate) struct TooLarge {
     pub kind: u16,
 }
 
 /// Adds the request-specific fields to messages: id, flags, question, OPT record and signatures.
 #[derive(Debug)]
-pub struct Seal {
+pub(crate) struct Seal {
     id: u16,
     flags: u16,
     /// For the first message.
@@ -172,7 +172,7 @@ pub struct Seal {
 impl Seal {
     /// `payload` goes into the OPT record, if the request had one.
     #[must_use]
-    pub fn of(request: &TransferRequest, payload: u16) -> Self {
+    pub(crate) fn of(request: &TransferRequest, payload: u16) -> Self {
         Self {
             id: request.id,
             flags: flag::QR | flag::AA | (request.flags & (flag::RD | flag::CD)),
@@ -184,7 +184,7 @@ impl Seal {
     }
 
     /// Completes the next message, which has its length in front.
-    pub fn complete(&mut self, frame: &mut Vec<u8>) {
+    pub(crate) fn complete(&mut self, frame: &mut Vec<u8>) {
         put(frame, PREFIX, self.id);
         put(frame, PREFIX + 2, self.flags);
         if let Some(question) = self.question.take()
@@ -209,7 +209,7 @@ impl Seal {
 
     /// A completed copy of the next message.
     #[must_use]
-    pub fn completed(&mut self, message: &[u8]) -> Vec<u8> {
+    pub(crate) fn completed(&mut self, message: &[u8]) -> Vec<u8> {
         let mut frame = Vec::with_capacity(message.len() + room(self.signer.as_ref()) + self.options.len());
         frame.extend_from_slice(message);
         self.complete(&mut frame);
@@ -224,7 +224,7 @@ fn room(signer: Option<&ReplySigner>) -> usize {
 
 /// Packs records into length-prefixed messages.
 #[derive(Debug)]
-pub struct Frames {
+pub(crate) struct Frames {
     limit: usize,
     questions: u16,
     records: u16,
@@ -242,14 +242,14 @@ impl Frames {
     /// Starts a response in messages of at most `limit` octets, unless a single record is larger. The first message has
     /// the question and, if the request had one, an OPT record with `payload`.
     #[must_use]
-    pub fn new(request: &TransferRequest, limit: usize, payload: u16) -> Self {
+    pub(crate) fn new(request: &TransferRequest, limit: usize, payload: u16) -> Self {
         let seal = Seal::of(request, payload);
         Self { seal: Some(seal), ..Self::incomplete(request, limit) }
     }
 
     /// Like [`Self::new`], but the caller completes the messages with a [`Seal`].
     #[must_use]
-    pub fn incomplete(request: &TransferRequest, limit: usize) -> Self {
+    pub(crate) fn incomplete(request: &TransferRequest, limit: usize) -> Self {
         let mut frames = Self::further(request, limit);
         let (name, rest) = request.question.split_at_checked(request.question.len() - 4).unwrap_or_default();
         frames.names.write(&mut frames.frame, PREFIX, name);
@@ -275,7 +275,7 @@ impl Frames {
 
     /// Adds a record and returns the previous message if it became full. Fails if the record fits no message. A
     /// signature gets its Original TTL instead of `ttl`.
-    pub fn push(
+    pub(crate) fn push(
         &mut self,
         owner: &[u8],
         kind: u16,
@@ -309,7 +309,7 @@ impl Frames {
 
     /// The last message.
     #[must_use]
-    pub fn finish(mut self) -> Vec<u8> {
+    pub(crate) fn finish(mut self) -> Vec<u8> {
         self.close()
     }
 
@@ -338,7 +338,7 @@ fn blank(limit: usize) -> Vec<u8> {
 type Record<'r> = (&'r [u8], u16, u32, &'r [u8]);
 
 /// All messages of a transfer of the version in memory, one by one, for a [`Seal`] to complete.
-pub fn whole_zone(
+pub(crate) fn whole_zone(
     request: &TransferRequest,
     limit: usize,
 ) -> impl Iterator<Item = Result<Vec<u8>, TooLarge>> + Send {
@@ -348,7 +348,7 @@ pub fn whole_zone(
 }
 
 /// The messages of one part of the zone. The first part adds the opening SOA; `None` gives the closing SOA.
-pub fn part_of_zone<'r>(
+pub(crate) fn part_of_zone<'r>(
     request: &'r TransferRequest,
     limit: usize,
     part: Option<Part<'r>>,
@@ -392,7 +392,7 @@ fn pack<'r>(
 }
 
 /// The messages of an incremental transfer.
-pub fn what_changed<'d>(
+pub(crate) fn what_changed<'d>(
     request: &TransferRequest,
     difference: &'d Difference,
     origin: &'d [u8],
@@ -408,7 +408,11 @@ pub fn what_changed<'d>(
 /// The UDP response to IXFR: the difference if it fits, or else the SOA alone, which makes the client retry over TCP
 /// (RFC 1995, section 2).
 #[must_use]
-pub fn in_one_datagram(request: &TransferRequest, difference: Option<&Difference>, payload: u16) -> Vec<u8> {
+pub(crate) fn in_one_datagram(
+    request: &TransferRequest,
+    difference: Option<&Difference>,
+    payload: u16,
+) -> Vec<u8> {
     let limit = usize::from(request.udp_limit);
     let origin = request.zone.version().origin.to_wire();
     if let Some(difference) = difference {

@@ -240,10 +240,10 @@ fn labels(mut link: &[u8]) -> impl Iterator<Item = &[u8]> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use ordain_domain::dns::name::Name;
     use rand::{Rng as _, SeedableRng as _};
 
     use super::*;
-    use crate::domain::dns::name::Name;
 
     fn nsec(name: &Name) -> Vec<u8> {
         Denial::Nsec.link_for(&name.to_wire(), 1)

@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use ordain_domain::dns::name::Name;
 use thiserror::Error;
 
 use super::apex_proofs::ApexProofs;
@@ -13,7 +14,6 @@ use super::chain::{Chains, Denial};
 use super::node::{Node, NodeRef, RrSet};
 use super::{ZoneData, ZoneVersion, is_meta, soa_minimum};
 use crate::dns::wire::{QName, kind};
-use crate::domain::dns::name::Name;
 
 /// The target number of names per shard. A change copies one shard.
 const SHARD_NAMES: usize = 256;

@@ -20,17 +20,18 @@ use std::sync::Arc;
 use apex_proofs::ApexProofs;
 use chain::Chains;
 pub(crate) use chain::Denial;
-pub use edit::{EditError, ZoneEdit};
+pub(crate) use edit::EditError;
+pub use edit::ZoneEdit;
+pub(crate) use node::Node;
 use node::NodeRef;
-pub use node::{Node, RrSet};
-pub use part::{Part, PartMark};
+pub use node::RrSet;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+pub(crate) use part::{Part, PartMark};
 pub(crate) use view::{NodeView, SetView, StoredZone, ZoneView};
-
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::generation::Generation;
 
 use super::wire::kind;
 

@@ -10,12 +10,13 @@ use std::hint::black_box;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use ordain_domain::dns::rdata::RDataError;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::read_stored;
+
 use super::view::SetView;
 use crate::dns::wire::kind;
-use crate::domain::dns::rdata::RDataError;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::read_stored;
 
 /// A name that exists: it has records, or a name below it does.
 #[derive(Debug, Clone)]

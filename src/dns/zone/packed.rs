@@ -7,15 +7,16 @@
 
 use std::borrow::Cow;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+
 use super::chain::{self, Denial};
 use super::view::{SetView, take_field};
 use super::{Node, RrSet, ZoneData, ZoneEdit, ZoneVersion};
 use crate::dns::wire::{QName, kind};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::generation::Generation;
 
 /// Limits that keep scanning and repacking cheap.
 const MAX_NAMES: usize = 64;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordain_domain::dns::record_type::RecordType;
 use proptest::prelude::*;
 
 use super::*;
-use crate::domain::dns::record_type::RecordType;
 
 fn version(generation: u64) -> ZoneVersion {
     ZoneVersion {

@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+
 use super::chain::Denial;
 use super::packed::{PackedNode, PackedZone};
 use super::{Node, RrSet, ZoneData, ZoneVersion};
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
 
 /// A version of a zone as it is kept in memory.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ mod reports;
 use actix_web::dev::HttpServiceFactory;
 use actix_web::middleware::from_fn;
 use actix_web::web;
+use ordain_config::AdminExtension;
 
 use super::context::DnsCtx;
 use super::extract::path_id::ZonePath;
@@ -14,7 +15,6 @@ use super::openapi::Operation;
 use super::routes::Routes;
 use super::v2::{HandlerResult, method_not_allowed, no_such_path, zone_file};
 use crate::actors::central::api::tasks::ExportOf;
-use crate::config::AdminExtension;
 
 /// The route table of the enabled extensions.
 pub(super) fn routes(extensions: &[AdminExtension]) -> Routes {

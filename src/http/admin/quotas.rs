@@ -2,24 +2,25 @@
 //!
 //! Unlike `/v2/quotas`, it rejects negative limits and returns validation errors as a flat list.
 
-use crate::http::openapi::{Body, Operation};
-use crate::http::routes::Routes;
-use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse};
-use schemars::JsonSchema;
-use serde::Serialize;
-use serde_json::{Value, json as value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::tenancy::quota::{Quotas, Resource};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Value, json as value};
+
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::error_text;
 use crate::http::extract::body::Object;
+use crate::http::openapi::{Body, Operation};
+use crate::http::routes::Routes;
 use crate::http::v2::{HandlerResult, QuotasView, method_not_allowed, project_in_path};
 
 const MAX_QUOTA: i64 = 2_147_483_647;

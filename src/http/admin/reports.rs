@@ -1,20 +1,20 @@
 //! `/admin/reports`: counts of zones, records and projects.
 
-use crate::domain::url;
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Operation, Parameter};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::url;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::actors::central::api::reports::{Count, Counted, FindTenants, GetTenant};
-use crate::domain::ids::ProjectId;
 use crate::http::context::Ctx;
 use crate::http::error::json;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Operation, Parameter};
+use crate::http::routes::Routes;
 use crate::http::v2::{HandlerResult, method_not_allowed, project_in_path};
 use crate::transport::Fault;
 
@@ -81,7 +81,7 @@ async fn tenant(ctx: Ctx, request: HttpRequest) -> HandlerResult {
     let project = project_in_path(&request)?;
     let zones = ctx.central(GetTenant { project: project.clone() }).await?;
     let links = links(ctx.api.base_uri(), Some(&project));
-    let zones: Vec<&str> = zones.iter().map(crate::domain::dns::name::Name::as_str).collect();
+    let zones: Vec<&str> = zones.iter().map(ordain_domain::dns::name::Name::as_str).collect();
     Ok(json(&mut HttpResponse::Ok(), &Report { id: &project, zones_count: zones.len(), zones, links }))
 }
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use actix_web::dev::RequestHead;
 use async_trait::async_trait;
+use ordain_config::Network;
+use ordain_domain::auth::credentials::Verified;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::static_token::TokenHash;
 
 use super::cache::{SourceUnavailable, TokenSource};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::tokens::AuthenticateToken;
-use crate::config::Network;
-use crate::domain::auth::credentials::Verified;
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::static_token::TokenHash;
 use crate::http::Api;
 use crate::transport::{Cx, Fault, ServiceRef};
 

@@ -18,17 +18,17 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use ordain_domain::auth::credentials::{Revocation, Verified};
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::bounded::Bounded;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use crate::clock::Clock;
-use crate::domain::auth::credentials::{Revocation, Verified};
-use crate::domain::time::Timestamp;
-use crate::sync::bounded::Bounded;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Fault;
 
 /// How long a stale entry is served after a failed revalidation before the next attempt.

@@ -1,10 +1,10 @@
 //! Keystone as a token source.
 
 use async_trait::async_trait;
+use ordain_domain::auth::credentials::Verified;
+use ordain_remote::keystone::Keystone;
 
 use super::cache::{SourceUnavailable, TokenSource};
-use crate::domain::auth::credentials::Verified;
-use crate::remote::keystone::Keystone;
 
 #[async_trait]
 impl TokenSource for Keystone {

@@ -19,25 +19,25 @@ use std::time::Duration;
 
 use actix_web::dev::RequestHead;
 use actix_web::http::header::{HeaderMap, HeaderValue};
+use ordain_config::{AuthConfig, AuthStrategy};
+use ordain_domain::auth::credentials::{Catalogue, Revocation, Verified};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::service::problems::fault_kinds;
+use ordain_remote::http::{Token, TrustError};
+use ordain_remote::keystone::Keystone;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::runtime::Handle;
 
 use self::api_tokens::ApiTokens;
 use self::cache::{Limits, TokenCache, TokenSource};
-pub use self::revocations::RevocationWatch;
+pub(crate) use self::revocations::RevocationWatch;
 use self::static_tokens::StaticTokens;
 use super::Api;
 use super::error::ApiError;
 use crate::actors::central::api::Central;
-use crate::clock::Clock;
-use crate::config::{AuthConfig, AuthStrategy};
-use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::static_token::SecretToken;
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::service::problems::fault_kinds;
-use crate::remote::http::{Token, TrustError};
-use crate::remote::keystone::Keystone;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, ServiceRef};
 
 /// The header in which the clients of `/v2` send their token.

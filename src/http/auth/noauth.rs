@@ -9,9 +9,8 @@
 use std::borrow::Cow;
 
 use actix_web::http::header::HeaderMap;
-
-use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::ids::ProjectId;
+use ordain_domain::auth::identity::{Identity, TokenScope};
+use ordain_domain::ids::ProjectId;
 
 pub(crate) fn claimed(headers: &HeaderMap) -> Identity {
     let or_default =

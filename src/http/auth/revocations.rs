@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::service::problems::fault_kinds;
+use ordain_domain::time::Timestamp;
+use ordain_remote::keystone::{Keystone, KeystoneError};
+use ordain_runtime::clock::Clock;
 use tokio::time::Instant;
 
 use super::cache::TokenCache;
-use crate::clock::Clock;
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::time::Timestamp;
-use crate::remote::keystone::{Keystone, KeystoneError};
 use crate::transport::Fault;
 
 /// Overlap between polls, to cover clock skew with Keystone and delayed events.

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::auth::credentials::Verified;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::static_token::TokenHash;
 
 use super::cache::{SourceUnavailable, TokenSource};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::static_tokens::FindStaticToken;
-use crate::domain::auth::credentials::Verified;
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::static_token::TokenHash;
 use crate::transport::{Cx, ServiceRef};
 
 #[derive(Debug)]

@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use actix_web::test::TestRequest;
 use async_trait::async_trait;
+use ordain_domain::auth::access_rule::{AccessRule, PathPattern};
+use ordain_domain::auth::credentials::{Endpoint, Revocation};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::cache::SourceUnavailable;
 use super::*;
-use crate::domain::auth::access_rule::{AccessRule, PathPattern};
-use crate::domain::auth::credentials::{Endpoint, Revocation};
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
 
 /// `valid` maps each valid token to its expiry, in seconds.
 #[derive(Debug, Default)]
@@ -78,7 +78,7 @@ fn fixture(valid: &[(&'static str, u64)]) -> Fixture {
 
 /// Uses the default limits of the tokens that central stores.
 fn own_tokens(valid: &[(&'static str, u64)]) -> Fixture {
-    fixture_with(valid, lookup_limits(&crate::config::Settings::default().auth))
+    fixture_with(valid, lookup_limits(&ordain_config::Settings::default().auth))
 }
 
 fn fixture_with(valid: &[(&'static str, u64)], limits: Limits) -> Fixture {

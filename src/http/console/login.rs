@@ -9,16 +9,19 @@
 use actix_web::http::StatusCode;
 use actix_web::http::header::CACHE_CONTROL;
 use actix_web::{HttpRequest, HttpResponse, web};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::ids::RequestId;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_remote::http::Token;
+use ordain_remote::keystone::{Keystone, KeystoneError, UserLogin};
+use ordain_runtime::sync::fair_limit::{self, FairLimit, Permit};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::single_sign_on;
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::static_token::SecretToken;
-use crate::domain::ids::RequestId;
-use crate::domain::service::problems::fault_kinds;
 use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};
@@ -27,9 +30,6 @@ use crate::http::middleware::rate_limit::RateLimiter;
 use crate::http::openapi::{Body, Operation};
 use crate::http::root::not_allowed;
 use crate::http::routes::Routes;
-use crate::remote::http::Token;
-use crate::remote::keystone::{Keystone, KeystoneError, UserLogin};
-use crate::sync::fair_limit::{self, FairLimit, Permit};
 use crate::transport::{Fault, FaultCode};
 
 const ATTEMPTS_PER_SECOND: u32 = 1;

@@ -17,11 +17,11 @@ use std::sync::OnceLock;
 
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpRequest, HttpResponse, web};
+use ordain_config::Settings;
+use ordain_remote::oidc::Provider;
 
 use super::auth::noauth::header;
 use super::routes::Routes;
-use crate::config::Settings;
-use crate::remote::oidc::Provider;
 
 /// The console's settings and state.
 #[derive(Debug)]

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use actix_web::{HttpRequest, HttpResponse};
 use futures::future::join_all;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::auth::static_token::{SecretToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::zone::{Zone, ZoneKind};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::tokens::AuthenticateToken;
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::auth::static_token::{SecretToken, TokenHash};
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::zone::{Zone, ZoneKind};
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
 use crate::http::context::Ctx;

@@ -10,19 +10,20 @@ use actix_web::http::header::CACHE_CONTROL;
 use actix_web::{HttpRequest, HttpResponse, web};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::oidc::claims::User;
+use ordain_domain::auth::oidc::groups;
+use ordain_domain::auth::roles;
+use ordain_domain::auth::static_token::{SecretToken, TokenHash};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::service::problems::fault_kinds;
+use ordain_remote::oidc::{OidcError, Provider};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::login::{admit, read_secrets, require_console, respond};
 use crate::actors::central::api::creators::IssueSignInTokenTo;
 use crate::actors::central::api::tokens::{IssueSignInToken, RevokeSignInToken};
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::oidc::claims::User;
-use crate::domain::auth::oidc::groups;
-use crate::domain::auth::roles;
-use crate::domain::auth::static_token::{SecretToken, TokenHash};
-use crate::domain::ids::ProjectId;
-use crate::domain::service::problems::fault_kinds;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};
@@ -30,7 +31,6 @@ use crate::http::extract::body::Streamed;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
 use crate::http::{Api, root};
-use crate::remote::oidc::{OidcError, Provider};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// How many of a user's groups an error lists.

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::http::Method;
+use ordain_domain::zone::publishing::Publishing;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::Command;
-use crate::domain::zone::publishing::Publishing;
 use crate::http::intercept::{Effect, ReceivedRequest, Selector};
 use crate::http::path_pattern;
 

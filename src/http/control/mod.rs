@@ -15,6 +15,8 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{HOST, HeaderMap, ORIGIN};
 use actix_web::middleware::from_fn;
 use actix_web::{App, HttpRequest, HttpResponse, HttpServer, web};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::publishing::Publishing;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -22,8 +24,6 @@ use tokio::time::timeout;
 use super::Interceptor;
 use super::middleware::connections::{Connections, in_use};
 use super::server::DISCONNECT_TIMEOUT;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::publishing::Publishing;
 
 const DOCUMENT: &str = include_str!("openapi.yaml");
 const MAX_BODY_BYTES: usize = 1 << 20;

@@ -17,18 +17,18 @@ use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{FromRequest, HttpMessage as _, HttpRequest, web};
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt as _, StreamExt};
+use ordain_domain::auth::policy::Rule;
+use ordain_runtime::sync::fair_limit::Permit;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::bounded_json::BoundedJson;
 use super::json_size;
-use crate::domain::auth::policy::Rule;
 use crate::http::Api;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::middleware::slot::Slot;
-use crate::sync::fair_limit::Permit;
 use crate::transport::{Fault, FaultCode};
 
 /// Bytes of a zone file that are read without a permit, so that a slow upload of an ordinary file delays no other.

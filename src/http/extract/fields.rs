@@ -11,13 +11,13 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::body::Object;
 use super::value::{self, bad_value};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 

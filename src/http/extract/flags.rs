@@ -7,14 +7,14 @@
 //! - A query parameter overrides the matching header and is removed from the query.
 
 use actix_web::http::header::HeaderMap;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::ids::ProjectId;
+use ordain_remote::policy::PolicyEnforcer;
 
 use super::query::Query;
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
-use crate::remote::policy::PolicyEnforcer;
 use crate::transport::Fault;
 
 /// Applies the flags to `identity`. Returns whether counts should be hidden.
@@ -74,9 +74,9 @@ fn is_truthy(text: &str) -> bool {
 mod tests {
     use actix_web::test::TestRequest;
     use futures::FutureExt as _;
+    use ordain_domain::auth::policy::{Policy, PolicyInForce};
 
     use super::*;
-    use crate::domain::auth::policy::{Policy, PolicyInForce};
 
     fn apply_flags(
         roles: &str,

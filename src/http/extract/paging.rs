@@ -7,13 +7,13 @@
 use std::fmt;
 
 use actix_web::HttpResponse;
+use ordain_domain::page::{Direction, PageRequest};
+use ordain_domain::zone::generation::Generation;
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::path_id::uuid;
 use super::query::Query;
-use crate::domain::page::{Direction, PageRequest};
-use crate::domain::zone::generation::Generation;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::settings::ApiSettings;

@@ -4,12 +4,12 @@ use std::future::{Ready, ready};
 
 use actix_web::dev::Payload;
 use actix_web::{FromRequest, HttpRequest};
-use uuid::Uuid;
-
-use crate::domain::ids::{
+use ordain_domain::ids::{
     RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId, TransferAcceptId, TransferRequestId,
     TsigKeyId, UpdateKeyId, ZoneId,
 };
+use uuid::Uuid;
+
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 

@@ -7,11 +7,11 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use ordain_domain::dns::ttl::Ttl;
 use serde_json::Value;
 use uuid::Uuid;
 
 use super::path_id;
-use crate::domain::dns::ttl::Ttl;
 use crate::http::error::ApiError;
 
 /// In characters.

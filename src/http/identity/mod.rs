@@ -16,6 +16,7 @@ use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderMap, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::{DefaultHeaders, NormalizePath};
 use actix_web::{HttpRequest, HttpResponse, ResponseError as _, web};
+use ordain_domain::time::Timestamp;
 use serde_json::json;
 
 use self::request::SignIn;
@@ -27,7 +28,6 @@ use super::middleware::pipeline::ACCESS_LOG;
 use super::routes::Routes;
 use super::settings::MAX_SIGN_IN_BYTES;
 use super::v2::HandlerResult;
-use crate::domain::time::Timestamp;
 use crate::transport::{Fault, FaultCode};
 
 const SUBJECT_TOKEN: &str = "x-subject-token";

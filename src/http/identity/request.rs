@@ -1,8 +1,8 @@
 //! The secret and the scope of a sign-in. User names, credential ids and domains are ignored.
 
+use ordain_domain::ids::ProjectId;
 use serde_json::Value;
 
-use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
 
 /// Where a secret can be. Only the first one counts, so that a request costs at most one lookup.

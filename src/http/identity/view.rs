@@ -1,9 +1,9 @@
 //! The parts of Keystone's responses that DNS clients read.
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::time::Timestamp;
 use serde_json::{Value, json};
 
-use crate::domain::auth::identity::Identity;
-use crate::domain::time::Timestamp;
 use crate::http::timestamp::ApiTime;
 
 /// The expiry of a permanent token, because keystoneauth fails without one.

@@ -18,8 +18,8 @@ use actix_web::http::header::{
 };
 use actix_web::middleware::Next;
 use actix_web::web;
+use ordain_config::CorsConfig;
 
-use crate::config::CorsConfig;
 use crate::http::Api;
 
 const ALLOWED_METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "PATCH", "HEAD"];

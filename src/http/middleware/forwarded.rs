@@ -12,8 +12,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use actix_web::http::header::HeaderMap;
-
-use crate::config::{Network, ProxyHeader};
+use ordain_config::{Network, ProxyHeader};
 
 const FORWARDED: &str = "forwarded";
 const X_FORWARDED_FOR: &str = "x-forwarded-for";

@@ -20,16 +20,16 @@ use actix_web::middleware::Next;
 use actix_web::{HttpMessage as _, HttpResponse, web};
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::RequestId;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use parking_lot::Mutex;
 use serde_json::json;
 
 use super::connections::Connection;
 use super::path_pattern::matches;
 use super::pipeline::{is_designateclient, status_for_designateclient};
-use crate::clock::Clock;
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::RequestId;
-use crate::domain::time::Timestamp;
 use crate::http::Api;
 use crate::http::error::REQUEST_ID;
 

@@ -1,8 +1,7 @@
 //! The kinds of request that queue apart within a project. The kind is known before the body is read.
 
 use actix_web::http::Method;
-
-use crate::domain::page::FEW_ITEMS;
+use ordain_domain::page::FEW_ITEMS;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in crate::http) enum Kind {

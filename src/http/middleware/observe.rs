@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::Method;
+use ordain_domain::ids::RequestId;
+use ordain_runtime::telemetry::Telemetry;
+use ordain_runtime::telemetry::traces::{Span, SpanKind};
 use tokio::time::Instant;
 
-use crate::domain::ids::RequestId;
 use crate::http::routes::RoutePattern;
-use crate::telemetry::Telemetry;
-use crate::telemetry::traces::{Span, SpanKind};
 use crate::transport::TraceParent;
 
 /// The route of a request that matches none, or is refused before routing.

@@ -1,8 +1,8 @@
 //! The patterns by which a test chooses requests: `*` stands for one segment, and a final `**` for the rest.
 
 use actix_web::http::Method;
+use ordain_config::AdminExtension;
 
-use crate::config::AdminExtension;
 use crate::http::routes::Routes;
 use crate::http::{admin, identity, metrics, powerdns, root, v2};
 

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::ProjectId;
-use crate::sync::token_buckets::TokenBuckets;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::ProjectId;
+use ordain_runtime::sync::token_buckets::TokenBuckets;
 
 #[derive(Debug)]
 pub(crate) struct RateLimiter(TokenBuckets);

@@ -25,13 +25,13 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::ProjectId;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit, Refusal, Ticket};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::kind::{Class, Kind};
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::ProjectId;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit, Refusal, Ticket};
 
 /// The requests of one project and [`Kind`] that run or wait. Further ones get 429.
 pub(in crate::http) const MAX_ADMITTED: usize = 1024;

@@ -5,9 +5,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use ordain_runtime::telemetry::metrics::Samples;
+
 use crate::actors::api::api::{FrontEnd, Traffic};
 use crate::http::Api;
-use crate::telemetry::metrics::Samples;
 
 #[derive(Debug, Default)]
 pub(crate) struct Counters {

@@ -1,26 +1,21 @@
-//! JSON schemas of ids, timestamps, enums and error bodies. Enum values come from the domain types.
+//! JSON schemas of timestamps, enums and error bodies. Enum values come from the domain types.
 
 use std::borrow::Cow;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
+use ordain_domain::ids::{EXAMPLE_ID, uuid_schema};
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::tenancy::ownership_transfer::TransferStatus;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::changeset::{Effect, Step};
+use ordain_domain::zone::status::{Action, Status};
+use ordain_domain::zone::task::TaskStatus;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
-use crate::domain::ids::{
-    BlacklistId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId, TldId,
-    TransferAcceptId, TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
-};
-use crate::domain::service::instances::status::Health;
-use crate::domain::tenancy::ownership_transfer::TransferStatus;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::changeset::{Effect, Step};
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::task::TaskStatus;
 use crate::http::link::Links;
 use crate::http::timestamp::ApiTime;
-
-pub(super) const EXAMPLE_ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
 
 macro_rules! inline {
     ($($(#[$doc:meta])* [$($generics:tt)*] $name:ty => $schema:expr;)+) => {$(
@@ -40,29 +35,11 @@ macro_rules! inline {
     )+};
 }
 
-fn id() -> Schema {
-    json_schema!({"type": "string", "format": "uuid", "examples": [EXAMPLE_ID]})
-}
-
 fn string_enum<const N: usize>(title: &str, values: [&'static str; N]) -> Schema {
     json_schema!({"title": title, "type": "string", "enum": values.as_slice()})
 }
 
 inline! {
-    [] ZoneId => id();
-    [] RecordsetId => id();
-    [] PoolId => id();
-    [] TsigKeyId => id();
-    [] TldId => id();
-    [] BlacklistId => id();
-    [] ShareId => id();
-    [] UpdateKeyId => id();
-    [] StaticTokenId => id();
-    [] TransferRequestId => id();
-    [] TransferAcceptId => id();
-    [] TaskId => id();
-    [] ServiceStatusId => id();
-    [] ProjectId => json_schema!({"type": "string", "examples": ["4335d1f0f2a44d5c8dd6bcb3e1e0d3bb"]});
     // Not `format: date-time`, because the UTC designator is omitted.
     [] ApiTime => json_schema!({
         "description": "A time in UTC. Append Z before parsing it.",
@@ -101,7 +78,7 @@ pub(crate) struct Hosts;
 inline! {
     [] OpenApiDocument => json_schema!({"title": "OpenApiDocument", "type": "object"});
     [] NewChangesetSchema => json_schema!({"$ref": "#/components/schemas/NewChangeset"});
-    [] AnyId => id();
+    [] AnyId => uuid_schema();
     [] StatusSchema => string_enum("PropagationStatus", [Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
     [] ActionSchema => string_enum("PendingAction", [Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
     [] ZoneKindSchema => string_enum("ZoneType", [ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));

@@ -6,11 +6,11 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
+use ordain_domain::ids::RequestId;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::actors::central::api::parent::DS_CONFLICT;
-use crate::domain::ids::RequestId;
 use crate::http::error::{ApiError, json};
 use crate::http::error_text;
 use crate::http::extract::body::Streamed;

@@ -2,14 +2,14 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::violation::PathElement;
+use ordain_domain::zone::powerdns::content;
+use ordain_domain::zone::powerdns::patch::{RecordsChange, RrsetChange};
 use serde::Deserialize;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::violation::PathElement;
-use crate::domain::zone::powerdns::content;
-use crate::domain::zone::powerdns::patch::{RecordsChange, RrsetChange};
 use crate::http::error::ApiError;
 use crate::http::extract::value::{MAX_DESCRIPTION, integer};
 

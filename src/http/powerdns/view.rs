@@ -5,12 +5,12 @@
 
 use std::borrow::Cow;
 
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::powerdns::content;
 use serde::Serialize;
 
 use super::{SERVER, zone_id};
 use crate::actors::central::api::powerdns::{Rrset, ZoneSummary};
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::powerdns::content;
 
 #[derive(Serialize)]
 pub(super) struct ZoneView<'a> {

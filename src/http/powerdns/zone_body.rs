@@ -4,17 +4,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::hostname::{check_email, parse_zone_name};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::powerdns::{EchoedChanges, EchoedFields};
 use serde::Deserialize;
 
 use super::rrsets::{self, ChangeType, RrsetBody};
 use crate::actors::central::api::powerdns::{CreatePowerdnsZone, ZoneSummary};
 use crate::actors::central::api::zones::CreateZone;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::hostname::{check_email, parse_zone_name};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::powerdns::{EchoedChanges, EchoedFields};
 use crate::http::error::ApiError;
 use crate::http::v2::MAX_MASTERS;
 

@@ -5,9 +5,9 @@ use std::future::{Ready, ready};
 
 use actix_web::dev::Payload;
 use actix_web::{FromRequest, HttpRequest};
+use ordain_domain::dns::name::Name;
 use percent_encoding::percent_decode_str;
 
-use crate::domain::dns::name::Name;
 use crate::http::error::ApiError;
 
 /// The zone that the request's path names.

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::ZoneChanges;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -21,9 +24,6 @@ use crate::actors::central::api::powerdns::{
     SetEchoedFields, ZoneContent, ZoneSummary,
 };
 use crate::actors::central::api::zones::{DeleteZone, UpdateZone};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::ZoneChanges;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Streamed;

@@ -1,6 +1,10 @@
 //! `/v2/changes`: who changed what in all of the caller's zones.
 
 use actix_web::HttpResponse;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::activity::{Change, ChangeKind, OriginFilter, Position, Selection};
+use ordain_domain::zone::edit_id::EditId;
+use ordain_domain::zone::history::is_shortened;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -9,10 +13,6 @@ use super::collection::filter;
 use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::activity::FindChangesByOrigin;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::activity::{Change, ChangeKind, OriginFilter, Position, Selection};
-use crate::domain::zone::edit_id::EditId;
-use crate::domain::zone::history::is_shortened;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::paging::{check_filters, unsorted_page};

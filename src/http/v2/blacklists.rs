@@ -1,7 +1,10 @@
 //! `/v2/blacklists`: regular expressions that new zone names must not match.
 
-use crate::http::link::Links;
-use crate::http::routes::Routes;
+use ordain_domain::dns::hostname::MAX_TEXT;
+use ordain_domain::ids::BlacklistId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::blacklist::is_pattern;
+use ordain_domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use schemars::JsonSchema;
 use serde::Serialize;
 use uuid::Uuid;
@@ -11,15 +14,12 @@ use super::crud::{self, Call, Resource};
 use crate::actors::central::api::blacklists::{
     CreateBlacklist, DeleteBlacklist, FindBlacklists, GetBlacklist, UpdateBlacklist,
 };
-use crate::domain::dns::hostname::MAX_TEXT;
-use crate::domain::ids::BlacklistId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::blacklist::is_pattern;
-use crate::domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::value::{MAX_DESCRIPTION, bad_value};
+use crate::http::link::Links;
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 pub(super) fn routes(routes: &mut Routes) {

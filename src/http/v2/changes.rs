@@ -3,6 +3,16 @@
 use std::collections::HashMap;
 use std::fmt;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::violation::ValidatorValue;
+use ordain_domain::zone::delta::RrSet;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::{
+    ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange, is_shortened,
+};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -13,16 +23,6 @@ use crate::actors::central::api::activity::FindHistoryWithoutKeys;
 use crate::actors::central::api::changes::FindZoneChanges;
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::dnssec::FindDnssecEvents;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ProjectId;
-use crate::domain::violation::ValidatorValue;
-use crate::domain::zone::delta::RrSet;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::{
-    ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange, is_shortened,
-};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed};
 use crate::http::extract::paging::{Count, List, check_filters, generation_page};

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use actix_web::HttpResponse;
+use ordain_domain::page::{FEW_ITEMS, NamedSortKey, Page, PageRequest, PlainSortKey, cut};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::domain::page::{FEW_ITEMS, NamedSortKey, Page, PageRequest, PlainSortKey, cut};
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::paging::{Count, List, check_filters, page};

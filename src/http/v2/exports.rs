@@ -4,16 +4,16 @@
 //! - A file is a consistent snapshot of the zone, although it is read in chunks. Only one chunk is buffered.
 //! - If a read fails midway, the connection is aborted so that the client cannot mistake the file for complete.
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Count, Operation, TaskStatusSchema, link_properties};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::future::ready;
 use std::rc::Rc;
 
 use actix_web::HttpResponse;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use ordain_domain::ids::{ProjectId, TaskId, ZoneId};
+use ordain_domain::page::{PlainSortKey, TaskFilter};
+use ordain_domain::zone::task::{Task, TaskKind};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{Collection, PLAIN, page_request};
@@ -22,12 +22,12 @@ use super::{HandlerResult, get_not_found, method_not_allowed};
 use crate::actors::central::api::tasks::{
     CreateExport, DeleteTask, ExportOf, ExportPart, FindTasks, GetTask, ReadExport,
 };
-use crate::domain::ids::{ProjectId, TaskId, ZoneId};
-use crate::domain::page::{PlainSortKey, TaskFilter};
-use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::{Ctx, DnsCtx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::{ExportPath, ZoneExportPath, ZonePath};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Count, Operation, TaskStatusSchema, link_properties};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::transport::RetryPolicy;
 

@@ -4,6 +4,12 @@
 //! changed.
 
 use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::dns::hostname::parse_domain;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::FloatingIpId;
+use ordain_domain::zone::floating_ip::{Address, FloatingIp, Ptr};
+use ordain_remote::neutron::{Asker, NeutronError};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -12,11 +18,6 @@ use tokio::time::Instant;
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::neutron_ptrs::ReplaceNeutronPtr;
-use crate::domain::dns::hostname::parse_domain;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::FloatingIpId;
-use crate::domain::zone::floating_ip::{Address, FloatingIp, Ptr};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::body::Object;
@@ -25,7 +26,6 @@ use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_ttl};
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
-use crate::remote::neutron::{Asker, NeutronError};
 use crate::transport::{Fault, FaultCode};
 
 const PATH: &str = "/v2/reverse/floatingips";

@@ -1,8 +1,8 @@
 //! The `names` and `types` of update keys and token rules, and other lists that restrict a credential.
 
+use ordain_domain::dns::record_type::RecordType;
 use serde_json::Value;
 
-use crate::domain::dns::record_type::RecordType;
 use crate::http::error::ApiError;
 use crate::http::extract::fields::Input;
 use crate::http::extract::value::{bad_value, text};

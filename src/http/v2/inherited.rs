@@ -2,11 +2,10 @@
 //!
 //! Each is left out if it is empty, so that the response for any other zone is exactly Designate's.
 
+use ordain_domain::ids::{ProjectId, ShareId};
+use ordain_domain::tenancy::inherited::{Inherited, InheritedShare};
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::domain::ids::{ProjectId, ShareId};
-use crate::domain::tenancy::inherited::{Inherited, InheritedShare};
 
 #[derive(Default, Serialize, JsonSchema)]
 pub(super) struct InheritedView<'a> {

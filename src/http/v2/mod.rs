@@ -8,9 +8,9 @@
 //!
 //! | Step | Where |
 //! |---|---|
-//! | Type, id and policy rules | `src/domain/tenancy/tld.rs`, `src/domain/ids.rs`, `src/domain/auth/policy/rules.rs` |
-//! | A new migration for each engine | `migrations/sqlite/`, `migrations/postgres/`, listed in `src/store/migration_files.rs` |
-//! | SQL, with a case in `store::suite` | `src/store/repo/admin/tlds.rs` |
+//! | Type, id and policy rules | `crates/domain/src/tenancy/tld.rs`, `crates/domain/src/ids.rs`, `crates/domain/src/auth/policy/rules.rs` |
+//! | A new migration for each engine | `migrations/sqlite/`, `migrations/postgres/`, listed in `crates/store/src/migration_files.rs` |
+//! | SQL, with a case in `tests/suites/store` | `crates/store/src/repo/admin/tlds.rs` |
 //! | Messages in an `rpcs!` table | `src/actors/central/api/admin/tlds.rs`; its folder's `mod.rs` declares it, and `api/mod.rs` re-exports it and names it in `tables!` |
 //! | Handlers, errors and notifications | `src/actors/central/admin/tlds.rs`, `refusals.rs`, `notifications/` |
 //! | Fields, response and routes | `src/http/v2/tlds.rs`, `src/http/v2/mod.rs` |
@@ -78,18 +78,17 @@ use actix_web::dev::HttpServiceFactory;
 use actix_web::http::Method;
 use actix_web::middleware::from_fn;
 use actix_web::{HttpRequest, HttpResponse, web};
+pub(super) use exports::zone_file;
+pub(super) use quotas::{View as QuotasView, project as project_in_path};
+pub(super) use recordsets::zone_filter;
+pub(super) use tokens::RuleView;
+pub(super) use zones::body::MAX_MASTERS;
 
 use super::context::Ctx;
 use super::error::ApiError;
 use super::middleware::pipeline;
 use super::routes::Routes;
 use crate::transport::{Fault, FaultCode};
-
-pub(super) use exports::zone_file;
-pub(super) use quotas::{View as QuotasView, project as project_in_path};
-pub(super) use recordsets::zone_filter;
-pub(super) use tokens::RuleView;
-pub(super) use zones::body::MAX_MASTERS;
 
 pub(super) type HandlerResult = Result<HttpResponse, ApiError>;
 

@@ -1,11 +1,14 @@
 //! `/v2/pools`: name server pools. Their targets and nameservers are neither shown nor editable here.
 
-use crate::http::link::Links;
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 use actix_web::http::StatusCode;
+use ordain_domain::dns::hostname::{MAX_TEXT, parse_domain};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ProjectId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::pool::Pool;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 use uuid::Uuid;
@@ -16,16 +19,13 @@ use super::zones::body;
 use crate::actors::central::api::pools::{
     CreatePool, DeletePool, FindPools, GetPool, PoolChanges, UpdatePool,
 };
-use crate::domain::dns::hostname::{MAX_TEXT, parse_domain};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::pool::Pool;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Access, FieldSet, field, put};
 use crate::http::extract::value::{MAX_DESCRIPTION, MAX_PROJECT, bad_value, rejected, type_name};
+use crate::http::link::Links;
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 const MAX_NAME: usize = 50;
@@ -77,7 +77,7 @@ impl Resource for Pool {
     }
 
     fn view<'a>(&'a self, links: Links<'a>) -> View<'a> {
-        let ns = |ns: &'a crate::domain::pool::NsRecord| NsView {
+        let ns = |ns: &'a ordain_domain::pool::NsRecord| NsView {
             hostname: ns.hostname.as_str(),
             priority: ns.priority,
         };

@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use futures::future::join_all;
+use ordain_domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::{Health, ServiceStatus};
+use ordain_domain::service::statistics::query_history::{Counts, STEP, summed};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -14,9 +17,6 @@ use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::services::FindServiceStatuses;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::api::queries::GetQueryCounts;
-use crate::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::statistics::query_history::{Counts, STEP, summed};
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::openapi::Operation;

@@ -1,14 +1,14 @@
 //! `/v2/quota_usage`: a project's quotas beside what it uses of them.
 
 use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::tenancy::quota::ZoneUsage;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::quotas::{own_project, project};
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::details::GetQuotaUsage;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::tenancy::quota::ZoneUsage;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::openapi::Operation;

@@ -1,20 +1,20 @@
 //! `/v2/quotas`: project quotas. Responses always contain the full set of effective limits.
 
-use crate::http::openapi::{Body, Operation};
-use crate::http::routes::Routes;
 use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::tenancy::quota::{Quotas, Resource};
 use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
-use crate::domain::ids::ProjectId;
-use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Field, FieldSet, field};
+use crate::http::openapi::{Body, Operation};
+use crate::http::routes::Routes;
 use crate::transport::Fault;
 
 /// The limits in a body. Unknown fields are reported before invalid values.

@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
+use ordain_domain::ids::ServiceStatusId;
+use ordain_domain::page::{ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::ServiceStatus;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{Collection, filter, page_request};
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::services::{FindServiceStatuses, GetServiceStatus};
-use crate::domain::ids::ServiceStatusId;
-use crate::domain::page::{ServiceFilter, ServiceSortKey};
-use crate::domain::service::instances::status::ServiceStatus;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ServicePath;

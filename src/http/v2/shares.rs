@@ -1,25 +1,24 @@
 //! `/v2/zones/{zone_id}/shares`: sharing a zone with other projects.
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation, link_properties};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
-
 use actix_web::HttpResponse;
+use ordain_domain::ids::{ProjectId, ShareId, ZoneId};
+use ordain_domain::page::PlainSortKey;
+use ordain_domain::tenancy::share::Share;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{BY_TIME, Collection, filter, page_request};
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
-use crate::domain::ids::{ProjectId, ShareId, ZoneId};
-use crate::domain::page::PlainSortKey;
-use crate::domain::tenancy::share::Share;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::{SharePath, ZonePath};
 use crate::http::extract::value::MAX_PROJECT;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, link_properties};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 const FIELDS: FieldSet<Option<ProjectId>> = FieldSet {

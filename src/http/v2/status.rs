@@ -2,6 +2,13 @@
 
 use actix_web::HttpResponse;
 use futures::future::try_join_all;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::pool::{Pool, ns_addresses};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::statistics::activity::{ActivityStep, STEP};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -11,13 +18,6 @@ use crate::actors::central::api::deployment::GetFindings;
 use crate::actors::central::api::pools::GetPool;
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
 use crate::actors::producer::api::cluster::{GetCluster, RaftMember, ShardOwner};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::pool::{Pool, ns_addresses};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::statistics::activity::{ActivityStep, STEP};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::openapi::Operation;

@@ -1,7 +1,9 @@
 //! `/v2/tlds`: the top-level domains under which zones may be created.
 
-use crate::http::link::Links;
-use crate::http::routes::Routes;
+use ordain_domain::dns::hostname::{MAX_TEXT, check_tld};
+use ordain_domain::ids::TldId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::tld::{Tld, TldChanges};
 use schemars::JsonSchema;
 use serde::Serialize;
 use uuid::Uuid;
@@ -9,14 +11,12 @@ use uuid::Uuid;
 use super::collection::filter;
 use super::crud::{self, Call, Resource};
 use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, UpdateTld};
-use crate::domain::dns::hostname::{MAX_TEXT, check_tld};
-use crate::domain::ids::TldId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::tld::{Tld, TldChanges};
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::value::{MAX_DESCRIPTION, bad_value};
+use crate::http::link::Links;
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 pub(super) fn routes(routes: &mut Routes) {

@@ -3,6 +3,14 @@
 use std::collections::HashMap;
 
 use actix_web::HttpResponse;
+use ordain_config::Network;
+use ordain_domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
+use ordain_domain::auth::made_key::{KeyKind, MadeKey};
+use ordain_domain::auth::static_token::{SecretToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId, ZoneId};
+use ordain_domain::page::NamedSortKey;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::update::key::Grant;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -16,14 +24,6 @@ use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, Ne
 use crate::actors::central::api::tokens::{
     CreateToken, DeleteToken, DeleteTokenKeepingKeys, FindTokenKeys, FindTokens, GetToken, TokenKeys,
 };
-use crate::config::Network;
-use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
-use crate::domain::auth::made_key::{KeyKind, MadeKey};
-use crate::domain::auth::static_token::{SecretToken, TokenHash};
-use crate::domain::ids::{ProjectId, StaticTokenId, ZoneId};
-use crate::domain::page::NamedSortKey;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::update::key::Grant;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema, link_properties};
-use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
+use ordain_domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use ordain_domain::page::PlainSortKey;
+use ordain_domain::tenancy::inherited::Inherited;
+use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use uuid::Uuid;
@@ -16,16 +17,15 @@ use super::inherited::InheritedView;
 use super::{HandlerResult, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::details::FindAcceptedAccess;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::page::PlainSortKey;
-use crate::domain::tenancy::inherited::Inherited;
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::TransferAcceptPath;
 use crate::http::extract::value::uuid;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema, link_properties};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/zones/tasks/transfer_accepts";

@@ -4,11 +4,11 @@
 
 use std::collections::HashMap;
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
-use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
+use ordain_domain::ids::{ProjectId, TransferRequestId, ZoneId};
+use ordain_domain::page::PlainSortKey;
+use ordain_domain::tenancy::inherited::Inherited;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -20,15 +20,15 @@ use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
     UpdateTransferRequest,
 };
-use crate::domain::ids::{ProjectId, TransferRequestId, ZoneId};
-use crate::domain::page::PlainSortKey;
-use crate::domain::tenancy::inherited::Inherited;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{MaybeObject, Object};
 use crate::http::extract::fields::{Field, FieldSet, field, put};
 use crate::http::extract::path_id::{TransferRequestPath, ZonePath};
 use crate::http::extract::value::{MAX_DESCRIPTION, MAX_PROJECT};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 

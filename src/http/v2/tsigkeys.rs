@@ -1,9 +1,10 @@
 //! `/v2/tsigkeys`: TSIG keys. Any caller allowed to read a key sees its secret, but errors never contain it.
 
-use crate::http::link::Links;
-use crate::http::openapi::{AnyId, Operation, Parameter, TsigAlgorithmSchema, TsigScopeSchema};
-use crate::http::routes::Routes;
 use actix_web::HttpResponse;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::violation::Violation;
 use schemars::JsonSchema;
 use serde::Serialize;
 use uuid::Uuid;
@@ -15,15 +16,14 @@ use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
 };
 use crate::actors::central::api::update_keys::{FindTsigKeyZones, SelectTsigKey};
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::violation::Violation;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::fields::{FieldSet, field, list, name_at, put};
 use crate::http::extract::path_id::{self, TsigKeyPath};
 use crate::http::extract::value::{one_of, uuid};
+use crate::http::link::Links;
+use crate::http::openapi::{AnyId, Operation, Parameter, TsigAlgorithmSchema, TsigScopeSchema};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 

@@ -8,17 +8,17 @@
 use std::time::Duration;
 
 use actix_web::{HttpResponse, HttpResponseBuilder};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::changeset::{Applied, Effect, ItemOutcome};
+use ordain_domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES};
+use ordain_domain::zone::check::{self, Site, Warning};
+use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedChange};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::changeset::{Applied, Effect, ItemOutcome};
-use crate::domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES};
-use crate::domain::zone::check::{self, Site, Warning};
-use crate::domain::zone::recordset::Recordset;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;

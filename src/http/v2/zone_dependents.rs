@@ -3,12 +3,12 @@
 //! Clients ask before a deletion, so that Designate's DELETE does not pay for the search.
 
 use actix_web::HttpResponse;
+use ordain_domain::zone::check::zone_dependents::DependentRecord;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::warnings::FindZoneDependents;
-use crate::domain::zone::check::zone_dependents::DependentRecord;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ZonePath;

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use coordinator::Client;
 use coordinator::testing::Machines;
 use futures::future::BoxFuture;
+use ordain_config::{Settings, TransportKind};
 use tokio::runtime::Handle;
 
-use crate::config::{Settings, TransportKind};
 use crate::deployment::ServiceName::{self, Api, Central, Mdns, Producer, Worker};
 use crate::deployment::{Dependencies, Deployment, Services, StartError, controls};
 use crate::http::ServerHandle;

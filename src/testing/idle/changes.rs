@@ -6,10 +6,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use ordain_store::driver::Kept;
+use ordain_store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 use tokio::sync::watch;
-
-use crate::store::driver::Kept;
-use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 
 /// Even an idle deployment writes to these tables every few seconds.
 const ROUTINE_TABLES: [&str; 4] = ["service_statuses", "fences", "inbox", "alarms"];

@@ -11,6 +11,10 @@ mod changes;
 
 use std::time::Duration;
 
+use ordain_config::{CoordinatorKind, DatabaseUrl, TaskName, TransportKind};
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::due_times::{self, DueTimes};
+use ordain_store::{Store, StoreError};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -18,11 +22,7 @@ use self::changes::WatchedDriver;
 use super::{Spec, World};
 use crate::actors::producer::table::{ALIASES, DNSSEC, LIVENESS};
 use crate::actors::reconcile::TaskWatch;
-use crate::config::{CoordinatorKind, DatabaseUrl, TaskName, TransportKind};
 use crate::deployment::ServiceName;
-use crate::domain::time::Timestamp;
-use crate::store::repo::due_times::{self, DueTimes};
-use crate::store::{Store, StoreError};
 
 /// Every task runs during the end of an advance, because mdns reads the heartbeats, which do not count as changes.
 const MARGIN: Duration = Duration::from_secs(30);

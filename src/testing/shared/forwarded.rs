@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use hickory_proto::op::Message;
+use ordain_domain::ids::NameserverId;
+use ordain_domain::pool::threshold::Answer;
 use serde_json::Value;
 
 use super::SharedWorld;
 use super::thread::Call;
 use crate::actors::sink::api::Report;
-use crate::domain::ids::NameserverId;
-use crate::domain::pool::threshold::Answer;
 #[cfg(doc)]
 use crate::testing::World;
 use crate::testing::{FakeMaster, FakeResolver, Outcome, Publishing, RecordType, ResponseCode};

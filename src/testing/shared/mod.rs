@@ -9,6 +9,8 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::HandlerConfig;
+
 use self::client::Caller;
 pub use self::client::SharedClient;
 use self::thread::{Call, STOPPED, WorldThread};
@@ -18,7 +20,6 @@ use super::{
     Timestamp, World, WorldError, requests,
 };
 use crate::actors::sink::Handlers;
-use crate::config::HandlerConfig;
 use crate::http::Interceptor;
 
 /// A [`World`] in real time that is `Send + Sync`, and whose errors work with `?` and `anyhow`.

@@ -14,6 +14,10 @@ use lapin::tcp::OwnedTLSConfig;
 use lapin::types::FieldTable;
 use lapin::uri::AMQPScheme;
 use lapin::{Channel, Connection, ConnectionProperties, Event};
+use ordain_config::{AmqpConfig, BrokerUrl};
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -24,10 +28,6 @@ use super::publisher::Publisher;
 use super::replies::{self, PendingRequests};
 use super::topology::Topology;
 use super::{liveness, properties, tls};
-use crate::config::{AmqpConfig, BrokerUrl};
-use crate::health::Condition;
-use crate::sync::backoff::{Backoff, jitter};
-use crate::sync::spawn::spawn_boxed;
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));

@@ -15,6 +15,7 @@ use futures::{FutureExt, StreamExt};
 use lapin::options::{BasicCancelOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::{FieldTable, ShortString};
 use lapin::{Channel, Consumer};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -24,7 +25,6 @@ use super::handling::{DeliveryHandler, Queue};
 use super::presence::Presence;
 use super::shutdown::{Shutdown, buffered};
 use super::topology::Topology;
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::address::Endpoint;
 use crate::transport::inbox::Inbox;
 

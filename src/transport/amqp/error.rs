@@ -5,7 +5,8 @@
 
 use std::io;
 
-use crate::domain::service::problems::fault_kinds;
+use ordain_domain::service::problems::fault_kinds;
+
 use crate::transport::fault::Fault;
 
 /// The transport could not be set up.

@@ -16,6 +16,7 @@ use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicNackOptions, BasicPublishOptions};
 use lapin::types::ShortString;
 use lapin::{BasicProperties, Channel, Confirmation};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -26,7 +27,6 @@ use super::parts::{MAX_MESSAGE, PART_BYTES, Part, RequestParts};
 use super::properties::{self, ReturnAddress};
 use super::reply_batch::{self, ReadyReply, ReplyBatcher};
 use super::topology::{Topology, name};
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::address::Endpoint;
 use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::frame;

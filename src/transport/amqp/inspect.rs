@@ -7,12 +7,12 @@ use lapin::options::{BasicGetOptions, ExchangeBindOptions, ExchangeDeleteOptions
 use lapin::protocol::AMQPSoftError;
 use lapin::types::{FieldTable, ShortString};
 use lapin::{Channel, Connection, ConnectionProperties};
+use ordain_config::{AmqpConfig, BrokerUrl};
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::tls;
 use super::topology::{Topology, is, is_not_found, name};
-use crate::config::{AmqpConfig, BrokerUrl};
 
 /// A connection for read-only questions. The caller limits their time.
 #[derive(Debug)]

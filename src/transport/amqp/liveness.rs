@@ -282,8 +282,9 @@ async fn is_missing(
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::ids::InstanceId;
+
     use super::*;
-    use crate::domain::ids::InstanceId;
     use crate::transport::Want;
     use crate::transport::amqp::replies::RequestInfo;
     use crate::transport::amqp::slot::SlotEvent;

@@ -41,11 +41,15 @@ use std::time::Duration;
 use age::{AgeEstimator, Stamper};
 use connection::{Link, Session};
 use consumer::Mount;
-pub use error::AmqpError;
+pub(crate) use error::AmqpError;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 pub use notification_queue::QueueKind;
 pub use notifier::{Destination, Notifier, Outgoing};
+use ordain_config::AmqpConfig;
+use ordain_domain::service::instances::conditions;
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::spawn::spawn_boxed;
 use publisher::{Request, Route, Unanswered};
 use replies::RequestInfo;
 use tokio::sync::watch;
@@ -56,10 +60,6 @@ use super::address::{Address, Endpoint};
 use super::fault::Fault;
 use super::payload::{Parcel, Payload};
 use super::{Inbox, SchemaCeilings, Serving, Transport, frame, schemas};
-use crate::config::AmqpConfig;
-use crate::domain::service::instances::conditions;
-use crate::health::Condition;
-use crate::sync::spawn::spawn_boxed;
 
 /// How long `serve` waits for the actor to start, and then again for its queues.
 const START_TIMEOUT: Duration = Duration::from_secs(30);

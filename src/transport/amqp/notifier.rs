@@ -12,12 +12,12 @@ use std::time::Duration;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
 use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ConnectionProperties};
+use ordain_config::{AmqpConfig, BrokerUrl};
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use super::notification_queue::{QueueKind, Queues};
 use super::tls;
-use crate::config::{AmqpConfig, BrokerUrl};
 
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

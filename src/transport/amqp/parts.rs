@@ -12,6 +12,8 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use lapin::types::ShortString;
+use ordain_domain::ids::InstanceId;
+use ordain_runtime::sync::uploads::{UploadError, Uploads};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -19,8 +21,6 @@ use super::Amqp;
 use super::connection::Session;
 use super::publisher::{Request, Unanswered};
 use super::replies::RequestInfo;
-use crate::domain::ids::InstanceId;
-use crate::sync::uploads::{UploadError, Uploads};
 use crate::transport::codec::MAX_BODY;
 use crate::transport::{Address, Cx, Fault, FaultCode, Message, Parcel, Service, Want, frame};
 

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldTable, ShortString};
+use ordain_domain::ids::RequestId;
 
 use super::reply_batch::BATCH_ID;
 use super::topology::name;
-use crate::domain::ids::RequestId;
 use crate::transport::context::Cx;
 use crate::transport::payload::Want;
 

@@ -8,12 +8,12 @@ use std::path::Path;
 use lapin::ErrorKind;
 use lapin::tcp::{OwnedIdentity, OwnedTLSConfig};
 use lapin::uri::AMQPScheme;
+use ordain_config::{AmqpConfig, BrokerUrl};
 use rustls::InvalidMessage;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::error::AmqpError;
-use crate::config::{AmqpConfig, BrokerUrl};
 
 const CERTIFICATE: &str = "certificate";
 

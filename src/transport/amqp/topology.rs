@@ -28,9 +28,9 @@ use lapin::options::{
 use lapin::protocol::{AMQPErrorKind, AMQPSoftError};
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{Channel, ErrorKind, ExchangeKind};
+use ordain_config::AmqpConfig;
 use parking_lot::Mutex;
 
-use crate::config::AmqpConfig;
 use crate::transport::address::Endpoint;
 
 const MAX_QUEUE_BYTES: i64 = 256 * 1024 * 1024;

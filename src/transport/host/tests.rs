@@ -3,7 +3,7 @@
 use actix_rt::Arbiter;
 
 use super::*;
-use crate::transport::suite::probe::{Echo, PassGate, Probe, ProbeState, routes};
+use crate::transport::probe::{Echo, PassGate, Probe, ProbeState, routes};
 use crate::transport::{Cx, FaultCode, InProcess, RetryPolicy, Service, Transport, run_paused, run_threaded};
 
 const LONG: Duration = Duration::from_secs(30);

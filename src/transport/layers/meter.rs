@@ -4,7 +4,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::telemetry::metrics::Samples;
+use ordain_runtime::telemetry::metrics::Samples;
+
 use crate::transport::fault::{Fault, FaultCode};
 
 #[derive(Debug, Default)]

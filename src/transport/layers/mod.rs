@@ -1,8 +1,8 @@
 //! Middleware that applies to every message.
 
-pub(super) mod admit;
+pub(crate) mod admit;
 pub(super) mod deadline;
 pub(super) mod lanes;
 pub(super) mod meter;
-pub(super) mod retry;
+pub(crate) mod retry;
 pub(super) mod trace;

@@ -6,7 +6,8 @@
 
 use std::time::Duration;
 
-use crate::sync::backoff::Backoff;
+use ordain_runtime::sync::backoff::Backoff;
+
 use crate::transport::fault::{Fault, FaultCode};
 
 /// Determines which faults a caller retries, and for how long.

@@ -1,11 +1,11 @@
 //! Observes each handler: the log span that carries the request id, the span of a sampled trace, and the metrics.
 
+use ordain_domain::ids::ProjectId;
+use ordain_runtime::telemetry::traces::SpanKind;
+use ordain_runtime::telemetry::{Telemetry, traces};
 use tokio::time::Instant;
 use tracing::Span;
 
-use crate::domain::ids::ProjectId;
-use crate::telemetry::traces::SpanKind;
-use crate::telemetry::{Telemetry, traces};
 use crate::transport::context::{Cx, TraceParent};
 use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::payload::Parcel;

@@ -1,7 +1,7 @@
 //! The `/admin` extensions (reports, quotas, zone export), each enabled separately.
 
-use ordain::config::{AdminExtension, Settings};
 use ordain::testing::Wire;
+use ordain_config::{AdminExtension, Settings};
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -1,7 +1,7 @@
 //! `/v2/pools` and moving zones between pools.
 
-use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
+use ordain_domain::ids::PoolId;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,7 +1,7 @@
 //! `/v2/quotas` and `/v2/quota_usage`: per-project quotas.
 
-use ordain::config::QuotaDriver;
 use ordain::testing::{Spec, Wire, World, run};
+use ordain_config::QuotaDriver;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,8 +1,8 @@
 //! Scheduling of new zones onto pools.
 
-use ordain::config::{SchedulerFilter, Settings};
-use ordain::domain::ids::PoolId;
 use ordain::testing::Wire;
+use ordain_config::{SchedulerFilter, Settings};
+use ordain_domain::ids::PoolId;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ordain::domain::ids::{FloatingIpId, ProjectId};
-use ordain::domain::zone::floating_ip::FloatingIp;
-use ordain::store::Mode;
-use ordain::store::repo::recordsets::{self, managed};
-use ordain::store::repo::zones;
 use ordain::testing::{Spec, run};
+use ordain_domain::ids::{FloatingIpId, ProjectId};
+use ordain_domain::zone::floating_ip::FloatingIp;
+use ordain_store::Mode;
+use ordain_store::repo::recordsets::{self, managed};
+use ordain_store::repo::zones;
 use serde_json::json;
 
 use super::{APEX, GUEST, OWNER, Set, SharedZone, body, changeset, data};

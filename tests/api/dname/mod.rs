@@ -4,9 +4,9 @@ mod large;
 mod model;
 
 use futures::future::join_all;
-use ordain::domain::dns::name::Name;
-use ordain::domain::zone::update::Operation;
 use ordain::testing::{ApiClient, Failure, Spec, World, run};
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::update::Operation;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _, Scoped};

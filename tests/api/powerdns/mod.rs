@@ -4,8 +4,8 @@ mod by_name;
 mod rrsets;
 mod zones;
 
-use ordain::config::Settings;
 use ordain::testing::{Spec, Wire, World};
+use ordain_config::Settings;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,8 +1,8 @@
 //! PATCH, and the recordsets of a GET.
 
 use hickory_proto::rr;
-use ordain::domain::dns::record_type::RecordType;
 use ordain::testing::{Spec, Wire};
+use ordain_domain::dns::record_type::RecordType;
 use serde_json::{Value, json};
 
 use super::{ORIGIN, WWW, ZONE, patch, records, replace, rig, start, until_active};

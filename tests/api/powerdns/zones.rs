@@ -1,9 +1,9 @@
 //! Creating, finding, updating and deleting zones.
 
 use hickory_proto::rr::RecordType;
-use ordain::config::SchedulerFilter;
-use ordain::domain::zone::status::Outcome;
 use ordain::testing::{Spec, Wire};
+use ordain_config::SchedulerFilter;
+use ordain_domain::zone::status::Outcome;
 use serde_json::{Value, json};
 
 use super::{ORIGIN, WWW, ZONE, patch, records, replace, rig, start, until_active};

@@ -13,13 +13,13 @@ mod sizes;
 
 use std::time::Duration;
 
-use ordain::config::{AdminExtension, AuthStrategy, NotificationDriver, Settings};
-use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
-use ordain::domain::ids::{ProjectId, StaticTokenId};
-use ordain::store::Value as Argument;
-use ordain::store::repo::admin::static_tokens;
-use ordain::store::repo::outbox;
 use ordain::testing::{ApiClient, Spec, World, run};
+use ordain_config::{AdminExtension, AuthStrategy, NotificationDriver, Settings};
+use ordain_domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_store::Value as Argument;
+use ordain_store::repo::admin::static_tokens;
+use ordain_store::repo::outbox;
 use serde_json::{Value, json};
 
 use crate::support::changes::{delete, upsert};

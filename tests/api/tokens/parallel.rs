@@ -1,8 +1,8 @@
 //! Sends every operation of the route table many times at once from one project. None may be refused for that.
 
 use futures::future::join_all;
-use ordain::config::AuthStrategy;
 use ordain::testing::{Spec, World, run};
+use ordain_config::AuthStrategy;
 use serde_json::json;
 
 use super::routes::{Place, operations};

@@ -1,8 +1,8 @@
 //! Large tokens and large writes: they get the same answers as small ones, and other projects need not wait for them.
 
 use futures::future::join_all;
-use ordain::store::{Mode, Tx};
 use ordain::testing::{ApiClient, run};
+use ordain_store::{Mode, Tx};
 use serde_json::{Value, json};
 
 use super::{TokenWorld, txt};

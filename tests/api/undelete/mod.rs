@@ -5,13 +5,13 @@ mod refusals;
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::apply::{Options, apply};
-use ordain::config::NotificationDriver;
-use ordain::config::files::pool_file;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
-use ordain::store::repo::outbox;
+use ordain::internal::actors::central::pools::apply::{Options, apply};
 use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use ordain_config::NotificationDriver;
+use ordain_config::files::pool_file;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_store::repo::outbox;
 use serde_json::json;
 
 use crate::support::client::Client as _;

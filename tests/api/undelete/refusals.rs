@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::ids::ZoneId;
-use ordain::store::repo::{recordsets, zones};
 use ordain::testing::{Failure, ResponseCode, Spec, World, run};
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::{recordsets, zones};
 use serde_json::json;
 
 use super::{ORIGIN, SETTLE, WWW, create, update_pools};
@@ -105,7 +105,8 @@ fn masters_must_still_be_allowed() {
     run(async {
         let allowed = Some(vec!["192.0.2.0/24".parse().unwrap()]);
         let world =
-            World::start(Spec::all_in_one().with_settings(|all| all.masters.allow_masters = allowed)).await?;
+            World::start(Spec::all_in_one().with_settings(|all| all.worker.xfr.allow_masters = allowed))
+                .await?;
         let new = json!({"name": ORIGIN, "type": "SECONDARY", "masters": ["192.0.2.10"]});
         let zone = world.api().post("/v2/zones", &new).await.succeeds().id();
         remove(&world, world.api(), &zone).await?;
@@ -158,7 +159,7 @@ fn catalogs_and_unfinished_imports_are_not_found() {
         let live: ZoneId = create(&world).await?.parse()?;
         let mut hidden = store.read(|tx| Box::pin(zones::get_any(tx, live))).await?.unwrap();
         (hidden.id, hidden.name) =
-            (ZoneId::random(), ordain::domain::dns::name::Name::parse("import.example.")?);
+            (ZoneId::random(), ordain_domain::dns::name::Name::parse("import.example.")?);
         let (hidden, now) = (&hidden, world.clock().now());
         store.transact(|tx| Box::pin(zones::hide(tx, hidden, now))).await?;
         try_undelete(&admin, &hidden.id.to_string()).await.is(404);
@@ -167,7 +168,7 @@ fn catalogs_and_unfinished_imports_are_not_found() {
 
         update_pools(&world, "[{name: default, catalog_zone: {catalog_zone_fqdn: cat.example.}}]").await?;
         let catalog = admin.read("/v2/zones?type=CATALOG").await["zones"][0]["id"].take();
-        assert!(ordain::actors::central::pools::catalog::remove(store, hidden.pool_id, now).await?);
+        assert!(ordain::internal::actors::central::pools::catalog::remove(store, hidden.pool_id, now).await?);
         try_undelete(&admin, catalog.as_str().unwrap()).await.is(404);
         assert_eq!(admin.read("/v2/deleted_zones").await["zones"], json!([]));
         Ok(())

@@ -1,14 +1,14 @@
 //! Validation of recordsets and record data, tested through the API.
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::ids::{ProjectId, RecordsetId};
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::{Recordset, Source};
-use ordain::domain::zone::status::{Action, Outcome, Status};
-use ordain::store::StoreError;
-use ordain::store::repo::recordsets;
 use ordain::testing::Wire;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, RecordsetId};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::{Recordset, Source};
+use ordain_domain::zone::status::{Action, Outcome, Status};
+use ordain_store::StoreError;
+use ordain_store::repo::recordsets;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -1,10 +1,10 @@
 //! Validation of zones, tested through the API: status, type and message of each error.
 
-use ordain::domain::ids::ProjectId;
-use ordain::domain::zone::status::Outcome;
-use ordain::store::StoreError;
-use ordain::store::repo::ownership::shares;
 use ordain::testing::{Failure, Spec, Wire, World};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::zone::status::Outcome;
+use ordain_store::StoreError;
+use ordain_store::repo::ownership::shares;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

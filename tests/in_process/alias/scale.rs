@@ -20,7 +20,7 @@ pub(crate) fn unchanged_targets_cause_no_serial(aliases: usize, hours: u32) {
             settings.alias.max_per_project = u32::MAX;
             settings.central.quotas.zones = -1;
             // Idle tasks would take most of the run's time.
-            settings.producer.enabled_tasks = vec![ordain::config::TaskName::Recovery];
+            settings.producer.enabled_tasks = vec![ordain_config::TaskName::Recovery];
             settings.producer.recovery.interval = Duration::from_secs(30);
             settings.producer.audit.interval = Duration::ZERO;
         });

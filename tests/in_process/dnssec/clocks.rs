@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
 use hickory_proto::serialize::binary::BinEncodable as _;
-use ordain::domain::time::Timestamp;
 use ordain::testing::{Failure, ServerBehaviour, Spec, Status, World, run};
+use ordain_domain::time::Timestamp;
 use serde_json::{Value, json};
 
 use super::{HOUR, SETTLE, later, status, switch};

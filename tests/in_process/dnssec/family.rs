@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use ordain::config::TaskName;
-use ordain::domain::ids::PoolId;
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::store::repo::{recordsets, zones};
-use ordain::store::{Mode, StoreError};
 use ordain::testing::{ApiClient, Failure, World};
+use ordain_config::TaskName;
+use ordain_domain::ids::PoolId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, StoreError};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

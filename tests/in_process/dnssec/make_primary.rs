@@ -7,8 +7,8 @@ use hickory_proto::dnssec::DigestType;
 use hickory_proto::dnssec::rdata::DNSSECRData;
 use hickory_proto::rr::{RData, Record, RecordType};
 use hickory_proto::serialize::binary::BinEncodable as _;
-use ordain::domain::dns::name::Name;
 use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
+use ordain_domain::dns::name::Name;
 use serde_json::{Value, json};
 
 use super::caches::Served;

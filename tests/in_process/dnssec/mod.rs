@@ -18,9 +18,9 @@ mod validator;
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::apply::{Options, apply};
-use ordain::config::files::pool_file;
+use ordain::internal::actors::central::pools::apply::{Options, apply};
 use ordain::testing::{Failure, ServerBehaviour, World, run};
+use ordain_config::files::pool_file;
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};

@@ -320,7 +320,7 @@ fn confirmation_of_another_step_is_refused_even_if_forced() {
 #[test]
 fn parent_from_the_powerdns_api_must_name_the_key_of_its_hosted_child() {
     run(async {
-        let world = World::start(with_fewer_ticks().with_settings(|all| all.powerdns.enabled = true)).await?;
+        let world = World::start(with_fewer_ticks().with_settings(|all| all.api.powerdns = true)).await?;
         world.api().create_zone(CHILD).await?;
         let set =
             |kind, data| json!({"name": CHILD, "type": kind, "ttl": 300, "records": [{"content": data}]});

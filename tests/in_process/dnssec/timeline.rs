@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
 use ordain::testing::{Failure, FakeServer, ServerBehaviour, World, run};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};

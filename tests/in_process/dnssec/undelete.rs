@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Record, RecordType};
-use ordain::domain::dns::name::Name;
 use ordain::testing::{Failure, World, run};
+use ordain_domain::dns::name::Name;
 
 use super::caches::Served;
 use super::{HOUR, SETTLE, later, status, switch};

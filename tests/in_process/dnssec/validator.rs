@@ -10,7 +10,7 @@ use hickory_proto::dnssec::rdata::{DNSKEY, DNSSECRData};
 use hickory_proto::dnssec::{DigestType, Verifier as _};
 use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
-use ordain::dns::authority::{Peer, TransportProtocol};
+use ordain::internal::dns::authority::{Peer, TransportProtocol};
 use ordain::testing::World;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

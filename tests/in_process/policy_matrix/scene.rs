@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use actix_web::http::Method;
-use ordain::config::{AdminExtension, Settings};
-use ordain::domain::ids::{PoolId, ProjectId, ZoneId};
-use ordain::store::Value as Argument;
-use ordain::store::repo::ownership::shares;
 use ordain::testing::{ApiClient, Spec, World};
+use ordain_config::{AdminExtension, Settings};
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_store::Value as Argument;
+use ordain_store::repo::ownership::shares;
 use serde_json::{Value, json};
 
 use super::table::{self, Operation, Relation};
@@ -63,7 +63,7 @@ impl PolicyWorld {
             config.central.quotas.zones = -1;
             config.api.enable_api_admin = true;
             config.api.enabled_extensions_admin = AdminExtension::ALL.to_vec();
-            let region = ordain::config::RegionUrl { region: String::from("R1"), url: neutron.url("R1") };
+            let region = ordain_config::RegionUrl { region: String::from("R1"), url: neutron.url("R1") };
             config.neutron.endpoints = vec![region];
         };
         let world = World::start(Spec::held().typed().configured(roomy)).await.unwrap();

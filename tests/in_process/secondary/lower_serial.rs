@@ -1,6 +1,6 @@
 //! Masters whose serial goes back, forced transfers, and the reasons of failed ones.
 
-use ordain::store::repo::versions;
+use ordain_store::repo::versions;
 
 use super::*;
 use crate::support::idle::with_fewer_ticks;

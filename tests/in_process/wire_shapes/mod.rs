@@ -12,10 +12,12 @@ mod trace;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use ordain::actors::describe_messages;
-use ordain::transport::frame::{FAULT_SCHEMA, HEADER_SCHEMA, Header, SCOPED_HEADER_SCHEMA, ScopedHeader};
-use ordain::transport::{Fault, Visit};
-
+use ordain::internal::actors::describe_messages;
+use ordain::internal::transport::Visit;
+use ordain::internal::transport::frame::{
+    FAULT_SCHEMA, HEADER_SCHEMA, Header, SCOPED_HEADER_SCHEMA, ScopedHeader,
+};
+use ordain::transport::Fault;
 use trace::Shapes;
 
 fn traced() -> Shapes {

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use ordain::transport::{Message, Service, Visit};
+use ordain::internal::transport::Visit;
+use ordain::transport::{Message, Service};
 use serde::de::DeserializeOwned;
 
 use super::explore::explore;

@@ -55,11 +55,6 @@ fn text_of(file: &Path) -> String {
     std::fs::read_to_string(root().join(file)).unwrap()
 }
 
-/// Hides the re-exports from `compat`, which are the only imports that may go upward.
-fn without_compat_exports(text: &str) -> String {
-    text.replace("pub use crate::compat::", "pub use ")
-}
-
 #[test]
 fn imports_go_downward_only() {
     let mut breaches = Vec::new();
@@ -68,7 +63,7 @@ fn imports_go_downward_only() {
         if is_test(&module) {
             continue;
         }
-        for path in paths::find(&without_compat_exports(&text_of(&file)), &module) {
+        for path in paths::find(&text_of(&file), &module) {
             if let Some(why) = rules::breach(&module, &path) {
                 breaches.push(format!("{} imports {}: {why}", file.display(), path.join("::")));
             }
@@ -80,7 +75,7 @@ fn imports_go_downward_only() {
 #[test]
 fn files_have_header_and_fit_line_limit() {
     let mut breaches = Vec::new();
-    for file in sources(&["src", "raft", "tests", "examples", "tools", "benches"]) {
+    for file in sources(&["src", "crates", "raft", "tests", "examples", "tools", "benches"]) {
         let text = text_of(&file);
         breaches.extend(shape(&text).into_iter().map(|why| format!("{}: {why}", file.display())));
     }
@@ -108,9 +103,11 @@ fn missing_header_and_long_file_are_detected() {
 
 #[test]
 fn file_paths_map_to_modules() {
-    for (file, module) in
-        [("src/actors/central/mod.rs", "actors::central"), ("src/lib.rs", ""), ("src/clock.rs", "clock")]
-    {
+    for (file, module) in [
+        ("src/actors/central/mod.rs", "actors::central"),
+        ("src/lib.rs", ""),
+        ("crates/runtime/src/clock.rs", "clock"),
+    ] {
         assert_eq!(module_of(Path::new(file)).join("::"), module);
     }
 }

@@ -1,11 +1,9 @@
-//! Import rules: a module may import lower layers, and its own layer only through a contract.
+//! Import rules within the root crate: a module may import lower layers, and its own layer only through a contract.
+//! Cargo keeps the order of the crates below it.
 //!
-//! - Layer 6: compat (other modules may only re-export from it)
-//! - Layer 5: deployment, migration, main, testing
-//! - Layer 4: http, actors, dns (server side)
-//! - Layer 3: store, transport, remote, dns::client, dns::tsig
-//! - Layer 2: domain, clock, telemetry, health, config, tls
-//! - Layer 1: coordinator (a separate crate)
+//! - Layer 3: deployment, testing
+//! - Layer 2: http, actors, dns (server side)
+//! - Layer 1: transport, dns::client, dns::tsig
 //!
 //! The order of the parts within central is in [`super::central`].
 
@@ -14,16 +12,14 @@ const SERVICES: [&str; 6] = ["api", "central", "worker", "producer", "mdns", "si
 /// The parts of `dns` that actors may use: protocol code that is independent of serving stored zones.
 const DNS_BELOW: [&str; 4] = ["client", "cursor", "fake_server", "tsig"];
 
-/// The layer of a module path, or `None` for an item at the crate root.
+/// The layer of a module path, or `None` for the binary and for the modules that only re-export.
 fn layer(path: &[String]) -> Option<u8> {
     Some(match path.first()?.as_str() {
-        "compat" => 6,
-        "deployment" | "migration" | "main" | "testing" | "cli" => 5,
-        "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 3,
-        "http" | "actors" | "dns" => 4,
-        "store" | "transport" | "remote" => 3,
-        "domain" | "clock" | "telemetry" | "health" | "config" | "sync" | "tls" => 2,
-        "coordinator!" => 1,
+        "deployment" | "testing" => 3,
+        "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 1,
+        "http" | "actors" | "dns" => 2,
+        "transport" => 1,
+        "coordinator!" => 0,
         _ => return None,
     })
 }
@@ -44,9 +40,6 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     if to_layer > from_layer {
         return Some(format!("layer {from_layer} must not import layer {to_layer}"));
     }
-    if upper == "compat" {
-        return None;
-    }
     if lower == "coordinator!"
         && upper != "deployment"
         && upper != "testing"
@@ -55,10 +48,7 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     {
         return Some("only the producer and the deployment may import the coordinator".into());
     }
-    if upper == "domain" && lower != "domain" {
-        return Some("domain must not import other modules".into());
-    }
-    if from_layer != to_layer || from_layer == 5 || from_layer == 2 {
+    if from_layer != to_layer || from_layer == 3 {
         return None;
     }
     if upper == "actors" && lower == "actors" {
@@ -89,7 +79,6 @@ mod tests {
             ("testing::world", "deployment"),
             ("http::v2::zones", "actors::central::api"),
             ("http::v2::zones", "transport::service_ref"),
-            ("actors::central::zones", "store::repo"),
             ("actors::central::zones", "actors::worker::api"),
             ("actors::central::zones", "actors::central::serials"),
             ("actors::central::zones", "actors::lifecycle"),
@@ -98,13 +87,6 @@ mod tests {
             ("actors::producer::ownership", "coordinator!::Lease"),
             ("dns::server", "actors::mdns::api"),
             ("dns::server", "dns::tsig"),
-            ("compat::names", "deployment"),
-            ("dns::client", "clock"),
-            ("config::load", "config::ValidationError"),
-            ("telemetry", "config"),
-            ("config", "domain::ids"),
-            ("store::repo", "SomeMacro"),
-            ("http::auth::keystone", "remote::keystone"),
         ] {
             assert_eq!(breach(&path(from), &path(to)), None, "{from} -> {to}");
         }
@@ -114,15 +96,6 @@ mod tests {
     fn violations_are_detected() {
         for (from, to) in [
             ("transport::host", "actors::central::api"),
-            ("transport::host", "store"),
-            ("store::repo", "transport::fault"),
-            ("store::repo", "http"),
-            ("store", "dns::client"),
-            ("store", "remote::http"),
-            ("domain::zone", "clock::Clock"),
-            ("domain::zone", "config"),
-            ("domain::zone", "store"),
-            ("clock", "transport"),
             ("http::v2", "actors::central::zones"),
             ("http::v2", "dns::server"),
             ("actors::central", "http::error"),
@@ -130,9 +103,10 @@ mod tests {
             ("actors::lifecycle", "actors::worker::poll"),
             ("actors::worker", "dns::server"),
             ("dns::tsig", "dns::server"),
-            ("deployment", "compat::names"),
             ("dns::server", "actors::worker::poll"),
             ("http::v2", "deployment"),
+            ("transport::host", "dns::client"),
+            ("dns::client", "http"),
             ("actors::worker", "coordinator!::Lease"),
             ("actors::worker", "testing::world"),
         ] {

@@ -4,25 +4,25 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::ports::free_port;
-use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use ordain::config::{BrokerUrl, DatabaseUrl, PostgresUrl, Settings, TransportKind};
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
-use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
-use ordain::dns::tsig::SignedBy;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::rdata::{RData, Soa};
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::http::LocalApi;
+use ordain::internal::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
+use ordain::internal::dns::tsig::SignedBy;
+use ordain::internal::http::LocalApi;
 use ordain::testing::{Failure, SharedWorld, Spec};
 use ordain::transport::run_threaded;
+use ordain_config::{BrokerUrl, DatabaseUrl, PostgresUrl, Settings, TransportKind};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, Soa};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 
 use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::ports::free_port;
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::wait::LIMIT;
 
 /// Starts `services` and waits until they are ready.

@@ -2,12 +2,6 @@
 
 use std::time::Duration;
 
-use crate::support::ports::free_port;
-use crate::support::proxy::Wire;
-use crate::support::rabbitmq::{Rabbit, certificates};
-use crate::support::works::{
-    NO_HEARTBEAT, Node, Note, Once, Twice, at, channel, config, immediately, patient, run,
-};
 use futures::StreamExt as _;
 use lapin::BasicProperties;
 use lapin::options::{
@@ -15,12 +9,19 @@ use lapin::options::{
     QueueDeleteOptions,
 };
 use lapin::types::FieldTable;
-use ordain::config::{AmqpConfig, BrokerUrl};
-use ordain::domain::ids::InstanceId;
-use ordain::transport::{Cx, Drained, Fault};
+use ordain::internal::transport::Drained;
+use ordain::transport::{Cx, Fault};
+use ordain_config::{AmqpConfig, BrokerUrl};
+use ordain_domain::ids::InstanceId;
 use tokio::time::{Instant, timeout};
 
+use crate::support::ports::free_port;
+use crate::support::proxy::Wire;
+use crate::support::rabbitmq::{Rabbit, certificates};
 use crate::support::wait::LIMIT;
+use crate::support::works::{
+    NO_HEARTBEAT, Node, Note, Once, Twice, at, channel, config, immediately, patient, run,
+};
 
 #[test]
 fn broker_crash_fails_calls_fast_and_services_recover() {

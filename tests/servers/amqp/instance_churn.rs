@@ -7,19 +7,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::support::proxy::Wire;
-use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::works::at;
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::suite::patient;
-use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
-use ordain::transport::{
-    Amqp, Cx, Drained, Executor, Fault, FaultCode, Host, HostConfig, QueueLimits, RetryPolicy, Service,
-    ServiceRef, Serving, Transport, run_threaded,
+use ordain::internal::transport::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
+use ordain::internal::transport::{
+    Amqp, Drained, Executor, Host, HostConfig, QueueLimits, RetryPolicy, Serving,
 };
+use ordain::transport::{Cx, Fault, FaultCode, Service, ServiceRef, Transport, run_threaded};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
 use tokio::time::{Instant, timeout};
 
+use crate::suites::transport::patient;
+use crate::support::proxy::Wire;
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::wait::LIMIT;
+use crate::support::works::at;
 
 fn rounds() -> u64 {
     std::env::var("ORDAIN_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(10)

@@ -1,10 +1,9 @@
 //! Requests and replies above the broker's limit of 16 MiB for one message.
 
 use bytes::Bytes;
-use ordain::config::{BrokerUrl, Settings};
-use ordain::transport::{
-    Amqp, Cx, Fake, Fault, FaultCode, RetryPolicy, Service, ServiceRef, Transport, codec, run_threaded,
-};
+use ordain::internal::transport::{Amqp, RetryPolicy, codec};
+use ordain::transport::{Cx, Fake, Fault, FaultCode, Service, ServiceRef, Transport, run_threaded};
+use ordain_config::{BrokerUrl, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::support::rabbitmq::{Rabbit, unique_prefix};

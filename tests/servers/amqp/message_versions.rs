@@ -6,20 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use lapin::options::{BasicGetOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
 use lapin::{Connection, ConnectionProperties};
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::health::Condition;
-use ordain::transport::{
-    Amqp, Cx, Executor, FaultCode, Host, HostConfig, InProcess, Inbox, RetryPolicy, SchemaCeilings, Service,
-    ServiceRef, Serving, Transport, run_threaded,
+use ordain::internal::transport::{
+    Amqp, Executor, Host, HostConfig, Inbox, RetryPolicy, SchemaCeilings, Serving,
 };
+use ordain::transport::{Cx, FaultCode, InProcess, Service, ServiceRef, Transport, run_threaded};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
+use ordain_runtime::health::Condition;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::wait::LIMIT;
 
 /// The messages an instance received: the name and, if present, the TTL.
@@ -27,9 +27,11 @@ type Told = watch::Sender<Vec<(String, Option<u32>)>>;
 
 /// The old build: messages carry only a name.
 mod old {
-    use super::{Cx, Service, Told};
-    use ordain::transport::{Fault, Handle};
+    use ordain::internal::transport::Handle;
+    use ordain::transport::Fault;
     use serde::{Deserialize, Serialize};
+
+    use super::{Cx, Service, Told};
 
     #[derive(Debug, Clone, Copy)]
     pub(crate) struct Zones;
@@ -78,9 +80,11 @@ mod old {
 
 /// The new build: messages also carry a TTL.
 mod new {
-    use super::{Cx, Service, Told, old};
-    use ordain::transport::{Fault, Handle, Older, codec};
+    use ordain::internal::transport::{Handle, Older, codec};
+    use ordain::transport::Fault;
     use serde::{Deserialize, Serialize};
+
+    use super::{Cx, Service, Told, old};
 
     #[derive(Debug, Clone, Copy)]
     pub(crate) struct Zones;

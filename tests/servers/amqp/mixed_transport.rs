@@ -3,15 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::rabbitmq::Rabbit;
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::suite::probe::{self, Echo, Nudge, PassGate, Probe, ProbeState};
-use ordain::transport::{
-    Amqp, Cx, Executor, Fault, Host, HostConfig, Mixed, QueueLimits, Service, ServiceRef, Serving, Transport,
-    run_threaded,
-};
+use ordain::internal::transport::probe::{self, Echo, Nudge, PassGate, Probe, ProbeState};
+use ordain::internal::transport::{Amqp, Executor, Host, HostConfig, Mixed, QueueLimits, Serving};
+use ordain::transport::{Cx, Fault, Service, ServiceRef, Transport, run_threaded};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
 use tokio::time::timeout;
 
+use crate::support::rabbitmq::Rabbit;
 use crate::support::wait::{LIMIT, until_async};
 
 fn patient() -> Cx {

@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::support::ports::free_port;
-use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use ordain::config::{BrokerUrl, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
-use ordain::http::LocalApi;
-use ordain::store::repo::outbox;
-use ordain::store::{Store, StoreError};
-use ordain::transport::amqp::{Destination, Notifier, Outgoing};
+use ordain::internal::http::LocalApi;
+use ordain::internal::transport::amqp::{Destination, Notifier, Outgoing};
 use ordain::transport::run_threaded;
+use ordain_config::{BrokerUrl, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
+use ordain_store::repo::outbox;
+use ordain_store::{Store, StoreError};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::support::client::{Client as _, Scope as _, Scoped};
+use crate::support::ports::free_port;
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::wait::LIMIT;
 
 fn config(folder: &Path, broker: &Rabbit) -> Settings {

@@ -3,23 +3,24 @@
 
 use std::time::Duration;
 
-use crate::support::proxy::Wire;
-use crate::support::rabbitmq::Rabbit;
-use crate::support::works::{
-    NO_HEARTBEAT, Node, Note, Once, Twice, at, by_deadline, channel, config, immediately, patient, run,
-};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use lapin::Confirmation;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Channel};
-use ordain::config::{AmqpConfig, BrokerUrl};
-use ordain::domain::ids::InstanceId;
-use ordain::transport::{Cx, Fault, FaultCode, HostConfig};
+use ordain::internal::transport::HostConfig;
+use ordain::transport::{Cx, Fault, FaultCode};
+use ordain_config::{AmqpConfig, BrokerUrl};
+use ordain_domain::ids::InstanceId;
 use tokio::time::timeout;
 
+use crate::support::proxy::Wire;
+use crate::support::rabbitmq::Rabbit;
 use crate::support::wait::LIMIT;
+use crate::support::works::{
+    NO_HEARTBEAT, Node, Note, Once, Twice, at, by_deadline, channel, config, immediately, patient, run,
+};
 
 fn through(wire: &Wire, like: &AmqpConfig) -> AmqpConfig {
     AmqpConfig { urls: vec![BrokerUrl::parse(&at(wire.address())).unwrap()], ..like.clone() }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain::internal::transport::{Amqp, Mixed};
+use ordain::transport::Transport;
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
+
+use crate::suites::transport::Rig;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::suite::Rig;
-use ordain::transport::{Amqp, Mixed, Transport};
 
 /// A configuration with a unique prefix for exchanges and queues.
 fn config() -> AmqpConfig {
@@ -25,7 +27,7 @@ struct OnBroker {
 impl OnBroker {
     fn run<F: Future<Output = ()> + 'static>(
         &self,
-        point: impl FnOnce(ordain::transport::suite::Bench) -> F + 'static,
+        point: impl FnOnce(crate::suites::transport::Bench) -> F + 'static,
     ) {
         let config = AmqpConfig { quorum_queues: self.quorum, ..config() };
         let local = self.local;
@@ -41,6 +43,6 @@ impl OnBroker {
     }
 }
 
-ordain::transport_suite!(amqp, OnBroker::default());
-ordain::transport_suite!(amqp_quorum_queues, OnBroker { quorum: true, ..OnBroker::default() });
-ordain::transport_suite!(mixed, OnBroker { local: true, ..OnBroker::default() });
+crate::transport_suite!(amqp, OnBroker::default());
+crate::transport_suite!(amqp_quorum_queues, OnBroker { quorum: true, ..OnBroker::default() });
+crate::transport_suite!(mixed, OnBroker { local: true, ..OnBroker::default() });

@@ -2,12 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::part::Part;
-use crate::support::ports::free_port;
-use crate::support::postgres::Postgres;
-use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::server::Server;
-use ordain::store::{Mode, Store};
+use ordain_store::{Mode, Store};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
@@ -15,6 +10,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::http::plain;
+use crate::support::part::Part;
+use crate::support::ports::free_port;
+use crate::support::postgres::Postgres;
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
+use crate::support::server::Server;
 use crate::support::wait::LIMIT;
 use crate::support::zones::IMPORTS;
 

@@ -1,7 +1,7 @@
 //! Under load, the services name many zones in one message, and every change still reaches DNS.
 
-use ordain::domain::dns::host_port::HostPort;
 use ordain::testing::RecordType;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 
 use crate::cluster::observed::Observed;

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use ordain_store::Store;
+use ordain_store::repo::fences;
+use serde_json::Value;
+use tokio::time::Instant;
+
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::producers::{status, until};
 use crate::support::server::run;
-use ordain::store::Store;
-use ordain::store::repo::fences;
-use serde_json::Value;
-use tokio::time::Instant;
-
 use crate::support::wait::LIMIT;
 
 /// Lease TTL: short because tests wait for expiry, but long enough for renewal on a busy machine.

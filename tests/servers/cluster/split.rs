@@ -4,19 +4,19 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use hickory_proto::rr::RecordType;
+use ordain_domain::dns::host_port::HostPort;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
+use crate::support::http::try_request;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::Rabbit;
 use crate::support::server::run;
-use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
-use serde_json::{Value, json};
-use tokio::time::Instant;
-
-use crate::support::client::{Client as _, Scope as _};
-use crate::support::http::try_request;
 use crate::support::wait::{until, until_some};
 
 /// Settings shared by all processes.

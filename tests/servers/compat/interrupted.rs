@@ -4,7 +4,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use ordain::store::Store;
+use ordain_store::Store;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 

@@ -7,11 +7,11 @@ use std::thread;
 
 use async_trait::async_trait;
 use ordain::actors::worker::backends::{Backend, BackendError, Backends, Call, Effect, ZoneSpec};
-use ordain::clock::Clock;
-use ordain::config::Settings;
 use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
-use ordain::domain::pool::Target;
 use ordain::transport::run_threaded;
+use ordain_config::Settings;
+use ordain_domain::pool::Target;
+use ordain_runtime::clock::Clock;
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -2,7 +2,7 @@
 
 use hickory_proto::op::{Message, OpCode};
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 use tokio::net::UdpSocket;
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::support::bind::{Bind, KEY_NAME};
 use ordain::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
-use ordain::clock::Clock;
-use ordain::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::ids::{TargetId, ZoneId};
-use ordain::domain::pool::Target;
+use ordain::internal::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::{TargetId, ZoneId};
+use ordain_domain::pool::Target;
+use ordain_runtime::clock::Clock;
 use tokio::time::Instant;
+
+use crate::support::bind::{Bind, KEY_NAME};
 
 fn at(server: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", server.dns().port())

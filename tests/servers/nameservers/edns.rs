@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use ordain::clock::Clock;
-use ordain::dns::tsig::{Key, SignedBy};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_runtime::clock::Clock;
 use serde_json::json;
 
 use crate::nameservers::secondary::{create, until_serial};

@@ -4,21 +4,24 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::bind::Bind;
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
-use ordain::dns::authority::zone_table::ZoneTable;
-use ordain::dns::authority::{Authority, Peer};
-use ordain::dns::client::{DnsRequest, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify};
-use ordain::dns::server::{InMemory, Limits, Responder, Server};
-use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile;
-use ordain::domain::ids::{PoolId, ZoneId};
-use ordain::domain::zone::generation::Generation;
+use ordain::internal::dns::authority::zone_table::ZoneTable;
+use ordain::internal::dns::authority::{Authority, Peer};
+use ordain::internal::dns::client::{
+    DnsRequest, Exchange as _, Notify, NotifyPolicy, SocketExchange, notify,
+};
+use ordain::internal::dns::server::{InMemory, Limits, Responder, Server};
+use ordain::internal::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+
+use crate::support::bind::Bind;
 
 const ORIGIN: &str = "Example.org.";
 

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use hickory_proto::rr::RecordType;
 use ordain::actors::worker::backends::{Backends, ZoneSpec};
-use ordain::clock::Clock;
-use ordain::config::files::pool_file;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::ids::ZoneId;
+use ordain_config::files::pool_file;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::clock::Clock;
 
 use crate::support::bind::{Bind, pool_of};
 use crate::support::dns::answer;

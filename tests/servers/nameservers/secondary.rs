@@ -1,13 +1,14 @@
 //! Secondary zones, with real BIND 9 servers as the masters and as the pool's name server.
 
+use hickory_proto::rr::RecordType;
+use ordain_domain::dns::host_port::HostPort;
+use serde_json::{Value, json};
+
 use crate::support::bind::Bind;
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::ports::free_port;
 use crate::support::server::Server;
-use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
-use serde_json::{Value, json};
 
 const SETTINGS: &str = "[worker.xfr]\nallow_masters = [\"127.0.0.1\"]\nmin_interval = \"1s\"\ntimeout = \"3s\"\nsoa_timeout = \"1s\"\n";
 

@@ -4,17 +4,17 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::support::bind::{Bind, pool_of};
-use crate::support::dns::answer;
-use crate::support::ports::free_port;
-use crate::support::server::Server;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::support::bind::{Bind, pool_of};
 use crate::support::client::Client as _;
+use crate::support::dns::answer;
+use crate::support::ports::free_port;
+use crate::support::server::Server;
 use crate::support::update::create_zone;
 use crate::support::wait::LIMIT;
 

@@ -5,27 +5,28 @@
 
 use std::collections::BTreeMap;
 
+use ordain::internal::actors::mdns::MdnsService;
+use ordain::internal::dns::client::{Notify, NotifyPolicy, SocketExchange, notify};
+use ordain::internal::dns::server::Server;
+use ordain_config::Settings;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, RecordsetId, TsigKeyId, ZoneId};
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::{Recordset, Source};
+use ordain_domain::zone::status::{Action, Progress, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::tsig_keys;
+use ordain_store::repo::{journal, recordsets, versions, zones};
+use ordain_store::{Store, StoreError};
+
 use crate::support::bind::Bind;
-use ordain::actors::mdns::MdnsService;
-use ordain::clock::Clock;
-use ordain::config::Settings;
-use ordain::dns::client::{Notify, NotifyPolicy, SocketExchange, notify};
-use ordain::dns::server::Server;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::ids::{PoolId, RecordsetId, TsigKeyId, ZoneId};
-use ordain::domain::zone::delta::{JournalEntry, RrSet};
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::{Recordset, Source};
-use ordain::domain::zone::status::{Action, Progress, Status};
-use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
-use ordain::store::repo::admin::tsig_keys;
-use ordain::store::repo::{journal, recordsets, versions, zones};
-use ordain::store::{Store, StoreError};
 
 const ORIGIN: &str = "example.org.";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";

@@ -3,25 +3,26 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::support::central::{member, new_set, new_zone, refused_as, rig, stored};
-use crate::support::postgres::Postgres;
 use futures::future::BoxFuture;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset, UpdateRecordset};
 use ordain::actors::central::api::status::ReportZone;
 use ordain::actors::central::api::zones::{DeleteZone, GetZone, UpdateZone};
-use ordain::config::Settings;
-use ordain::domain::ids::{NameserverId, ProjectId, ZoneId};
-use ordain::domain::pool::threshold::Answer;
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::RecordsetChanges;
-use ordain::domain::zone::status::{Action, Outcome, Status};
-use ordain::domain::zone::{Zone, ZoneChanges};
-use ordain::store::driver::{Driver, SqliteDriver, Tx};
-use ordain::store::repo::ownership::shares;
-use ordain::store::{Connections, Mode, Store, StoreError};
-use ordain::transport::{Cx, InProcess, OnceKey, run_paused, run_threaded};
+use ordain::internal::transport::OnceKey;
+use ordain::transport::{Cx, InProcess, run_paused, run_threaded};
+use ordain_config::Settings;
+use ordain_domain::ids::{NameserverId, ProjectId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::RecordsetChanges;
+use ordain_domain::zone::status::{Action, Outcome, Status};
+use ordain_domain::zone::{Zone, ZoneChanges};
+use ordain_store::driver::{Driver, SqliteDriver, Tx};
+use ordain_store::repo::ownership::shares;
+use ordain_store::{Connections, Mode, Store, StoreError};
 
+use crate::support::central::{member, new_set, new_zone, refused_as, rig, stored};
+use crate::support::postgres::Postgres;
 use crate::support::wait::{LIMIT, until_async};
 
 /// A driver that counts transactions of one mode and reports itself as remote.

@@ -6,22 +6,21 @@ use std::sync::Arc;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
 use ordain::actors::central::api::work::Reschedule;
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
-use ordain::config::{CentralConfig, Settings};
-use ordain::domain::ids::ProjectId;
-use ordain::domain::service::periodic::shard::Shard;
-use ordain::domain::service::periodic::shard_lease::ShardLease;
-use ordain::domain::service::periodic::tick::Tick;
-use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::recordset::RecordsetChanges;
-use ordain::domain::zone::{Zone, ZoneChanges};
-use ordain::store::repo::zones::{self, CreateRequest};
-use ordain::store::suite::shorthands;
-use ordain::store::{Mode, Store, StoreError};
-use ordain::transport::{
-    Chaos, ChaosPlan, Cx, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
-};
+use ordain::internal::transport::{OnceKey, RetryPolicy};
+use ordain::transport::{Chaos, ChaosPlan, Cx, InProcess, Transport, run_paused, run_threaded};
+use ordain_config::{CentralConfig, Settings};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recordset::RecordsetChanges;
+use ordain_domain::zone::{Zone, ZoneChanges};
+use ordain_store::repo::zones::{self, CreateRequest};
+use ordain_store::{Mode, Store, StoreError};
 
+use crate::suites::store::shorthands;
 use crate::support::central::{Rig, member, name, new_set, new_zone, refused_as, rig, stored};
 use crate::support::postgres::Postgres;
 use crate::support::wait::{LIMIT, until_async};

@@ -5,11 +5,10 @@ use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::Duration;
 
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::domain::dns::record_type::RecordType;
-use ordain::store::repo::{recordsets, zones};
-use ordain::store::suite::fixtures::{at, set, zone};
-use ordain::store::{Mode, Store, Tx, Value};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_store::fixtures::{at, set, zone};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, Store, Tx, Value};
 use tokio::time::{sleep, timeout};
 use tokio_postgres::Client;
 
@@ -108,9 +107,13 @@ async fn copy_from_sqlite_derives_the_tables_once() {
     let source = Store::open(&format!("sqlite:{}", path.display())).await.unwrap();
     source.migrate().await.unwrap();
     Sample::write(&source).await;
-    let mut config = Settings::default();
-    config.database.url = DatabaseUrl::SqliteFile(path);
-    ordain::migration::to_postgres(&config, &target.url, |_, _| ()).await.unwrap();
+    let copy = std::process::Command::new(env!("CARGO_BIN_EXE_ordain"))
+        .args(["db", "copy", "--to", &target.url])
+        .env("ORDAIN__DATABASE__URL", format!("sqlite:{}", path.display()))
+        .current_dir(folder.path())
+        .output()
+        .unwrap();
+    assert!(copy.status.success(), "{copy:?}");
     assert_derived(&target.store, "the copy").await;
 }
 

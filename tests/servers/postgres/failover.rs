@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use ordain::store::{Mode, Store, StoreError};
+use ordain_store::{Mode, Store, StoreError};
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -1,14 +1,15 @@
 //! `ordain serve` on a real PostgreSQL: the write path in real time, including database outages.
 
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::RecordType;
+use serde_json::json;
+
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::journal;
 use crate::support::postgres::Postgres;
 use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
-use hickory_proto::op::ResponseCode;
-use hickory_proto::rr::RecordType;
-use serde_json::json;
 
 #[tokio::test]
 async fn change_propagates_and_survives_restarts() {
@@ -76,10 +77,10 @@ async fn password_is_never_printed() {
 
 #[tokio::test]
 async fn database_of_designate_is_left_unchanged() {
-    let store = ordain::store::Store::open(&Postgres::shared().database().await).await.unwrap();
+    let store = ordain_store::Store::open(&Postgres::shared().database().await).await.unwrap();
     let run = async |sql: &'static str| {
         let done = store.transact(|tx| Box::pin(tx.execute(sql.into(), Vec::new()))).await;
-        done.map_err(|error: ordain::store::StoreError| error).unwrap()
+        done.map_err(|error: ordain_store::StoreError| error).unwrap()
     };
     run("CREATE TABLE alembic_version (version TEXT)").await;
     run("CREATE TABLE recordsets (id TEXT)").await;

@@ -1,12 +1,13 @@
 //! Operations that only one process may run at a time: the database rejects a stale fencing token.
 
+use ordain::internal::actors::central::pools::apply::{Options, PoolUpdateError, apply};
+use ordain_config::files::pool_file;
+use ordain_domain::ids::PoolId;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
+
 use crate::support::postgres::Postgres;
-use ordain::actors::central::pools::apply::{Options, PoolUpdateError, apply};
-use ordain::clock::Clock;
-use ordain::config::files::pool_file;
-use ordain::domain::ids::PoolId;
-use ordain::store::repo::pools;
-use ordain::store::{Store, StoreError};
 
 /// An empty database of each engine.
 async fn stores() -> Vec<Store> {

@@ -3,10 +3,10 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
-use ordain::domain::zone::Zone;
-use ordain::store::repo::zones;
-use ordain::store::suite::fixtures::{at, zone};
-use ordain::store::{Connections, Store, StoreError};
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::{at, zone};
+use ordain_store::repo::zones;
+use ordain_store::{Connections, Store, StoreError};
 use serde_json::json;
 use tokio::time::timeout;
 

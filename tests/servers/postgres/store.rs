@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::support::postgres::Postgres;
-use ordain::domain::ids::ZoneId;
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::Zone;
-use ordain::store::repo::zones;
-use ordain::store::suite::fixtures::zone;
-use ordain::store::suite::shorthands;
-use ordain::store::suite::{Bench, Rig};
-use ordain::store::{Connections, Mode, Store, StoreError};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::zone;
+use ordain_store::repo::zones;
+use ordain_store::{Connections, Mode, Store, StoreError};
 
+use crate::suites::store::shorthands;
+use crate::suites::store::{Bench, Rig};
+use crate::support::postgres::Postgres;
 use crate::support::wait::until_async;
 
 async fn open(url: &str) -> Store {
@@ -35,7 +35,7 @@ async fn bench() -> Bench {
     )
 }
 
-ordain::store_suite!(postgres, Rig::new(bench));
+crate::store_suite!(postgres, Rig::new(bench));
 
 fn at(micros: i64) -> Timestamp {
     Timestamp::from_micros(micros)

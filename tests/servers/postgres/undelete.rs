@@ -1,8 +1,8 @@
 //! Undeleting zones on PostgreSQL, also while they are being purged.
 
-use ordain::domain::ids::ZoneId;
-use ordain::store::repo::zones;
-use ordain::store::{Mode, Store};
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::zones;
+use ordain_store::{Mode, Store};
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use ordain::clock::Clock;
-use ordain::config::Settings;
-use ordain::remote::keystone::{Keystone, KeystoneError};
+use ordain_config::Settings;
+use ordain_remote::keystone::{Keystone, KeystoneError};
+use ordain_runtime::clock::Clock;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;

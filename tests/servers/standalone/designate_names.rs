@@ -61,7 +61,7 @@ impl Installation {
 
 #[test]
 fn manage_syncs_the_database_and_cleans_services() {
-    let (installation, latest) = (Installation::new(""), ordain::store::Store::latest_version());
+    let (installation, latest) = (Installation::new(""), ordain_store::Store::latest_version());
     assert_eq!(
         installation.manage("database version").unwrap(),
         format!("Current:  Latest: {latest} (head)\n")
@@ -75,7 +75,7 @@ fn manage_syncs_the_database_and_cleans_services() {
 
 #[test]
 fn manage_has_the_commands_of_alembic_and_the_options_of_oslo_log() {
-    let (installation, latest) = (Installation::new(""), ordain::store::Store::latest_version());
+    let (installation, latest) = (Installation::new(""), ordain_store::Store::latest_version());
     let manage = |arguments| installation.manage(arguments).unwrap();
     assert!(
         installation.manage("database upgrade 867a331ce1fc").unwrap_err().contains("only possible revision")

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use hickory_proto::op::{Message, Query};
 use hickory_proto::rr::{Name, RecordType};
-use ordain::clock::Clock;
-use ordain::dns::tsig::{Key, SignedBy};
-use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_runtime::clock::Clock;
 use serde_json::json;
 
 use crate::support::metrics::Scrape;

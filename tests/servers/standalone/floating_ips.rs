@@ -7,12 +7,13 @@ use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
-use ordain::config::{SchedulerFilter, Settings};
-use ordain::domain::auth::identity::Identity;
-use ordain::domain::ids::{FloatingIpId, PoolId, ProjectId, ZoneId};
-use ordain::domain::zone::floating_ip::{FloatingIp, Ptr};
+use ordain::internal::transport::OnceKey;
 use ordain::testing::{Failure, Spec, World, run};
-use ordain::transport::{Cx, Fault, OnceKey};
+use ordain::transport::{Cx, Fault};
+use ordain_config::{SchedulerFilter, Settings};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::{FloatingIpId, PoolId, ProjectId, ZoneId};
+use ordain_domain::zone::floating_ip::{FloatingIp, Ptr};
 use serde_json::{Value, json};
 
 use crate::support::client::{Client as _, Scope as _};

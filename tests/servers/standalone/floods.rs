@@ -6,10 +6,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordain::actors::central::api::recordsets::CreateRecordset;
-use ordain::config::Settings;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::store::Store;
-use ordain::transport::{InProcess, OnceKey, run_paused};
+use ordain::internal::transport::OnceKey;
+use ordain::transport::{InProcess, run_paused};
+use ordain_config::Settings;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_store::Store;
 use serde_json::json;
 
 use crate::support::central::{member, new_set, new_zone, rig};

@@ -1,7 +1,7 @@
 //! The store's health check fails after a write has found the disk full, until there is space again. The engines'
 //! errors are injected here; `slow::full_disk` fills a real file system.
 
-use ordain::store::{Store, StoreError};
+use ordain_store::{Store, StoreError};
 
 async fn write(store: &Store, sql: &'static str) -> Result<(), StoreError> {
     store.transact(|tx| tx.query(sql.into(), Vec::new())).await.map(drop)

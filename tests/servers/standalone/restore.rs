@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::json;
 use tempfile::TempDir;
 

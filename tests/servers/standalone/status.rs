@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::backups::record_backup;
+use ordain::internal::deployment::backups::record_backup;
+use ordain_config::{DatabaseUrl, Settings};
 use serde_json::{Value, json};
 
 use crate::standalone::doctor::native_pool;

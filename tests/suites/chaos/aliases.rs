@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use hickory_proto::rr::{Record, RecordType};
+use ordain::internal::dns::fake_server::ServerBehaviour;
+use ordain::internal::testing::resolver::RESOLVER;
+use ordain::testing::{ApiClient, Failure};
+use ordain_config::AliasConfig;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::final_checks::list;
 use super::region::Region;
 use super::schedule_rng::ScheduleRng;
-use crate::config::AliasConfig;
-use crate::dns::fake_server::ServerBehaviour;
-use crate::testing::resolver::RESOLVER;
-use crate::testing::{ApiClient, Failure};
 
 const ZONE: &str = "alias.test.";
 const NAMES: [&str; 2] = [ZONE, "www.alias.test."];

@@ -8,10 +8,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hickory_proto::rr::{RData, Record};
+use ordain::internal::dns::fake_server::FakeServer;
+use ordain_domain::dns::name::Name;
 use tokio::time::sleep;
-
-use crate::dns::fake_server::FakeServer;
-use crate::domain::dns::name::Name;
 
 pub(super) const CATALOG: &str = "catalog.invalid.";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

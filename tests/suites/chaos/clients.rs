@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::model::{Request, Set, Verdict, Zone, ZoneState};
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
 const NAMES_PER_ZONE: usize = 3;

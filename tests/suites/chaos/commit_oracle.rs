@@ -5,16 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_runtime::clock::Clock;
+use ordain_store::{StoreError, Tx, Value};
 use parking_lot::Mutex;
 
 use super::mutants::Mutant;
 use super::trace::{Event, Trace};
-use crate::clock::Clock;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::store::{StoreError, Tx, Value};
 
 /// A process that writes to the database, identified by its service instances.
 #[derive(Debug)]

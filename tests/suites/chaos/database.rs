@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use futures::executor::block_on;
 use futures::future::BoxFuture;
+use ordain::internal::testing::liveness::Liveness;
+use ordain_store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 use parking_lot::Mutex;
 use tokio::task::unconstrained;
 use tokio::time::sleep;
@@ -22,8 +24,6 @@ use super::commit_oracle::{CommitOracle, Writer};
 use super::database_server::{DatabaseServer, Route};
 use super::mutants::Mutant;
 use super::schedule_rng::ScheduleRng;
-use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
-use crate::testing::liveness::Liveness;
 
 /// Database fault rates. Probabilities are in percent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ordain::testing::Failure;
+use ordain_store::driver::SqliteDriver;
+use ordain_store::{Connections, Driver as _, Mode};
 use parking_lot::Mutex;
 use rusqlite::{Connection, MAIN_DB};
 
 use super::commit_oracle::CommitOracle;
 use super::database::run_sync;
-use crate::store::driver::SqliteDriver;
-use crate::store::{Connections, Driver as _, Mode};
-use crate::testing::Failure;
 
 /// The database URL of every process. Nothing connects to it.
 pub(super) const URL: &str = "postgresql://db1.invalid,db2.invalid/ordain";

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain::actors::central::api::Central;
+use ordain::actors::central::api::deployment::DescribeDatabase;
+use ordain::deployment::ServiceName;
+use ordain::testing::Failure;
+use ordain::transport::{Cx, ServiceRef};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::database::DbFaults;
 use super::layout::Layout;
 use super::region::Region;
 use super::schedule_rng::ScheduleRng;
-use crate::actors::central::api::Central;
-use crate::actors::central::api::deployment::DescribeDatabase;
-use crate::deployment::ServiceName;
-use crate::testing::Failure;
-use crate::transport::{Cx, ServiceRef};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for an equal host to notice that another has followed a fail-over.

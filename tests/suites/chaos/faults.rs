@@ -10,6 +10,9 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use ordain::internal::actors::producer::PRODUCERS;
+use ordain::internal::dns::fake_server::ServerBehaviour;
+use ordain::transport::ChaosPlan;
 use tokio::time::{Instant, sleep};
 
 use super::database::DbFaults;
@@ -17,9 +20,6 @@ use super::layout::Layout;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
 use super::{foreign_zone, signed_zone};
-use crate::actors::producer::PRODUCERS;
-use crate::dns::fake_server::ServerBehaviour;
-use crate::transport::ChaosPlan;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time for a host to notice the loss of its database, and to wait one lease.

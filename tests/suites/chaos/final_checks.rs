@@ -8,6 +8,11 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use hickory_proto::rr::{Record, RecordType};
+use ordain::internal::dns::authority::TransportProtocol;
+use ordain::internal::testing::net::{MdnsHandle, question};
+use ordain::testing::{ApiClient, Failure};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType as Kind;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -17,11 +22,6 @@ use super::region::{AUDIT_INTERVAL, Region, SERVERS};
 use super::rollback::LABELS;
 use super::servers::serial;
 use super::{fail_over, foreign_zone};
-use crate::dns::authority::TransportProtocol;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType as Kind;
-use crate::testing::net::{MdnsHandle, question};
-use crate::testing::{ApiClient, Failure};
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time that the producers may need to share out the shards again.

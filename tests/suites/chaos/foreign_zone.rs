@@ -8,16 +8,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use actix_web::http::Method;
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData, Record};
+use ordain::actors::worker::backends::{BackendError, Call, ZoneSpec};
+use ordain::internal::actors::worker::backends::guard::Guard;
+use ordain::testing::Failure;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::Target;
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
-use crate::actors::worker::backends::guard::Guard;
-use crate::actors::worker::backends::{BackendError, Call, ZoneSpec};
-use crate::domain::dns::name::Name;
-use crate::domain::pool::Target;
-use crate::testing::Failure;
 
 pub(super) const ZONE: &str = "foreign.test.";
 const MASTER: &str = "other.world:53";

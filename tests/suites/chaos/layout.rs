@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use ordain::deployment::ServiceName;
+use ordain::testing::Failure;
+use ordain_config::{CoordinatorKind, Settings};
 use serde_json::json;
 
 use super::schedule_rng::ScheduleRng;
-use crate::config::{CoordinatorKind, Settings};
-use crate::deployment::ServiceName;
-use crate::testing::Failure;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {

@@ -4,31 +4,23 @@
 //! - A killed process neither sends nor receives.
 //! - An unreachable instance keeps running. Only messages addressed to that specific instance fail.
 
-use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
-use async_trait::async_trait;
-use coordinator::command::Command;
-use coordinator::{Applied, CoordError, Ledger, LockName, LockStatus, Replica};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use ordain::actors::central::api::audit::{RenewSerial, ReportNewerCopies};
+use ordain::actors::central::api::deployment::GetTimeline;
+use ordain::actors::central::api::lists::ReportZones;
+use ordain::actors::central::api::status::ReportZone;
+use ordain::internal::testing::liveness::Liveness;
+use ordain::internal::transport::{Address, Endpoint, Inbox, Open, Parcel, Payload, Serving};
+use ordain::transport::{Fault, InProcess, Message as _, Transport};
+use ordain_domain::ids::InstanceId;
 use parking_lot::Mutex;
-use tokio::time::sleep;
 
 use super::commit_oracle::{CommitOracle, Writer};
 use super::mutants::{Mutant, Repair};
 use super::trace::{Event, Trace};
-use crate::actors::central::api::audit::{RenewSerial, ReportNewerCopies};
-use crate::actors::central::api::deployment::GetTimeline;
-use crate::actors::central::api::lists::ReportZones;
-use crate::actors::central::api::status::ReportZone;
-use crate::domain::ids::InstanceId;
-use crate::testing::liveness::Liveness;
-use crate::transport::{
-    Address, Endpoint, Fault, InProcess, Inbox, Message as _, Open, Parcel, Payload, Serving, Transport,
-};
 
 /// The transport shared by all processes.
 #[derive(Debug)]

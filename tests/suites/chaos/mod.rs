@@ -70,6 +70,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain::testing::Failure;
+use ordain::transport::run_paused;
+use ordain_domain::rng;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -78,14 +81,11 @@ use self::faults::FaultInjector;
 use self::final_checks::FinalChecks;
 use self::layout::Layout;
 use self::model::Zone;
-pub use self::mutants::{Mutant, Repair};
+pub(crate) use self::mutants::{Mutant, Repair};
 use self::region::Region;
 use self::schedule_rng::ScheduleRng;
 use self::signed_zone::SignedZone;
 use self::trace::Trace;
-use crate::domain::rng;
-use crate::testing::Failure;
-use crate::transport::run_paused;
 
 const SHARED_ZONE: &str = "shared.test.";
 const CLIENTS: usize = 3;
@@ -96,42 +96,42 @@ const FAULT_START_MS: RangeInclusive<u64> = 0..=18_000;
 
 /// The result of one run.
 #[derive(Debug, Clone)]
-pub struct Report {
+pub(crate) struct Report {
     /// The seed of the run.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// Hash of all events, including messages and commits.
-    pub hash: u64,
+    pub(crate) hash: u64,
     /// Property violations, each prefixed with the property's code.
-    pub violations: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// The event log, in order.
-    pub trace: Vec<String>,
+    pub(crate) trace: Vec<String>,
     /// Number of write requests sent by clients.
-    pub changes: usize,
+    pub(crate) changes: usize,
     /// Number of faults injected.
-    pub faults: usize,
+    pub(crate) faults: usize,
     /// Number of messages between services.
-    pub messages: usize,
+    pub(crate) messages: usize,
     /// Number of write transactions committed.
-    pub commits: usize,
+    pub(crate) commits: usize,
     /// Simulated duration.
-    pub elapsed: Duration,
+    pub(crate) elapsed: Duration,
 }
 
 /// Runs one seed, optionally with an injected bug. Must be called outside any async runtime.
 #[must_use]
-pub fn play(seed: u64, mutant: Option<Mutant>) -> Report {
+pub(crate) fn play(seed: u64, mutant: Option<Mutant>) -> Report {
     play_with(seed, Layout::Broker, mutant, None)
 }
 
 /// Like [`play`], on three equal hosts that have no broker between them.
 #[must_use]
-pub fn play_on_hosts(seed: u64, mutant: Option<Mutant>) -> Report {
+pub(crate) fn play_on_hosts(seed: u64, mutant: Option<Mutant>) -> Report {
     play_with(seed, Layout::Hosts, mutant, None)
 }
 
 /// Like [`play`], with one repair switched off.
 #[must_use]
-pub fn play_without(seed: u64, repair: Repair) -> Report {
+pub(crate) fn play_without(seed: u64, repair: Repair) -> Report {
     play_with(seed, Layout::Broker, None, Some(repair))
 }
 

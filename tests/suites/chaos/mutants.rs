@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 /// A deliberately injected bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mutant {
+pub(crate) enum Mutant {
     /// A propagation report is credited to the latest generation instead of its own.
     LateReport,
     /// The database does not check shard fencing tokens.
@@ -26,7 +26,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All mutants.
-    pub const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::LateReport,
         Self::NoFence,
         Self::NoClaim,
@@ -65,7 +65,7 @@ impl FromStr for Mutant {
 /// A repair that a run can do without, to show that the checks need it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Repair {
+pub(crate) enum Repair {
     /// A restore is noticed, or followed by a recheck.
     Restore,
     /// The audit compares zones with their name servers.
@@ -86,7 +86,7 @@ pub enum Repair {
 
 impl Repair {
     /// All repairs, with their names.
-    pub const ALL: &[(&str, Self)] = &[
+    pub(crate) const ALL: &[(&str, Self)] = &[
         ("restore", Self::Restore),
         ("audit", Self::Audit),
         ("catalog", Self::Catalog),

@@ -5,16 +5,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain::deployment::{Deployment, StartError};
+use ordain::internal::dns::fake_server::TransferSource as _;
+use ordain::internal::dns::server::Responder;
+use ordain::internal::testing::net::MdnsHandle;
+use ordain_domain::dns::name::Name;
 use tokio::time::{sleep, timeout};
 
 use super::database::DbFaults;
 use super::region::{Node, Region};
 use super::schedule_rng::ScheduleRng;
-use crate::deployment::{Deployment, StartError};
-use crate::dns::fake_server::TransferSource as _;
-use crate::dns::server::Responder;
-use crate::domain::dns::name::Name;
-use crate::testing::net::MdnsHandle;
 
 /// Longer than the probe takes to notice the outage, and the copy to get the last changes.
 const NOTICE_TIME: Duration = Duration::from_secs(10);

@@ -12,6 +12,27 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use coordinator::{Client, Replica, Solo};
+use ordain::actors::worker::backends::Backends;
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
+use ordain::internal::actors::central::pools::apply::{self, Options};
+use ordain::internal::dns::fake_server::{FakeNet, FakeServer};
+use ordain::internal::dns::server::Responder;
+use ordain::internal::http::LocalApi;
+use ordain::internal::testing::client::ApiClient;
+use ordain::internal::testing::liveness::CoordinatorLink;
+use ordain::internal::testing::liveness::Liveness;
+use ordain::internal::testing::liveness::ProcessExchange;
+use ordain::internal::testing::net::{MdnsHandle, WorldNet};
+use ordain::internal::testing::world::{nameserver_at, pool};
+use ordain::testing::{Failure, FakeResolver, Spec};
+use ordain::transport::{Chaos, ChaosPlan, InProcess};
+use ordain_config::files::pool_file::CatalogSpec;
+use ordain_config::{DatabaseUrl, PostgresUrl, Settings, TaskName};
+use ordain_domain::dns::name::Name;
+use ordain_domain::service::instances::conditions::DEPLOYMENT;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_store::{Store, backup_sqlite};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -29,27 +50,6 @@ use super::mutants::{Mutant, Repair};
 use super::schedule_rng::ScheduleRng;
 use super::servers::{CheckedSource, ProcessBackend};
 use super::trace::Trace;
-use crate::actors::central::pools::apply::{self, Options};
-use crate::actors::worker::backends::Backends;
-use crate::clock::Clock;
-use crate::config::files::pool_file::CatalogSpec;
-use crate::config::{DatabaseUrl, PostgresUrl, Settings, TaskName};
-use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
-use crate::dns::fake_server::{FakeNet, FakeServer};
-use crate::dns::server::Responder;
-use crate::domain::dns::name::Name;
-use crate::domain::service::instances::conditions::DEPLOYMENT;
-use crate::domain::time::Timestamp;
-use crate::http::LocalApi;
-use crate::store::{Store, backup_sqlite};
-use crate::testing::client::ApiClient;
-use crate::testing::liveness::CoordinatorLink;
-use crate::testing::liveness::Liveness;
-use crate::testing::liveness::ProcessExchange;
-use crate::testing::net::{MdnsHandle, WorldNet};
-use crate::testing::world::{nameserver_at, pool};
-use crate::testing::{Failure, FakeResolver, Spec};
-use crate::transport::{Chaos, ChaosPlan, InProcess};
 
 /// Number of name servers in the pool. A change must reach all of them.
 pub(super) const SERVERS: usize = 2;
@@ -163,7 +163,7 @@ impl Region {
             empty: database(1).await?,
             folder: tempfile::tempdir()?,
             foreign,
-            net: WorldNet { own, fakes, ..WorldNet::new() },
+            net: WorldNet::new(own, fakes),
             log: solo.replica(),
             _solo: solo,
             config,
@@ -288,7 +288,7 @@ impl Region {
         let (fakes, backend_life, foreign) =
             (self.net.fakes.clone(), life.clone(), Arc::clone(&self.foreign));
         let is_guarded = self.without != Some(Repair::Ownership);
-        let fake = move |target: &crate::domain::pool::Target| {
+        let fake = move |target: &ordain_domain::pool::Target| {
             let server = fakes.server(&target.notify_at());
             let guard = foreign_zone::guard(target, is_guarded);
             Ok(Arc::new(ProcessBackend {
@@ -407,7 +407,7 @@ impl Region {
     }
 
     /// Returns the service instances of the node's process.
-    pub(super) fn instances(&self, at: usize) -> Vec<crate::domain::ids::InstanceId> {
+    pub(super) fn instances(&self, at: usize) -> Vec<ordain_domain::ids::InstanceId> {
         let running = self.nodes.get(at).map(|node| node.running.borrow());
         running.and_then(|r| r.as_ref().map(|p| p.writer.instances.lock().clone())).unwrap_or_default()
     }

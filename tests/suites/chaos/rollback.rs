@@ -10,6 +10,10 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use futures::future::join_all;
+use ordain::internal::actors::central::pools::recheck::recheck;
+use ordain::testing::Failure;
+use ordain_domain::ids::PoolId;
+use ordain_store::backup_sqlite;
 use rusqlite::Connection;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -19,10 +23,6 @@ use super::region::Region;
 use super::schedule_rng::ScheduleRng;
 use super::signed_zone::{self, SignedZone};
 use super::{Repair, fail_over};
-use crate::actors::central::pools::recheck::recheck;
-use crate::domain::ids::PoolId;
-use crate::store::backup_sqlite;
-use crate::testing::Failure;
 
 /// Gives a zone's next version a date serial, which is ahead of the clock and so only ever grows by one. An import would
 /// do that on the blocking pool, whose timing no seed fixes.

@@ -7,19 +7,19 @@ use async_trait::async_trait;
 use coordinator::{Client, Solo};
 use hickory_proto::op::{Message, OpCode};
 use hickory_proto::rr::RecordType;
+use ordain::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
+use ordain::deployment::{Dependencies, Deployment, ServiceName, Services};
+use ordain::internal::dns::client::{DnsRequest, Exchange, ExchangeError};
+use ordain::internal::testing::liveness::Liveness;
+use ordain::internal::testing::net::WorldNet;
+use ordain::testing::Failure;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_store::backup_sqlite;
 use tokio::task::JoinHandle;
 
 use super::mutants::Repair;
 use super::region::Region;
 use super::trace::Trace;
-use crate::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
-use crate::deployment::{Dependencies, Deployment, ServiceName, Services};
-use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
-use crate::domain::dns::host_port::HostPort;
-use crate::store::backup_sqlite;
-use crate::testing::Failure;
-use crate::testing::liveness::Liveness;
-use crate::testing::net::WorldNet;
 
 /// Its way to the servers. Every command and every NOTIFY is a violation.
 #[derive(Debug)]

@@ -8,21 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use hickory_proto::op::Message;
 use hickory_proto::rr::{RData, Record};
+use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
+use ordain::internal::actors::worker::backends::guard::Guard;
+use ordain::internal::dns::fake_server::{FakeServer, TransferSource};
+use ordain::internal::testing::liveness::Liveness;
+use ordain::internal::testing::net::MdnsHandle;
+use ordain_domain::dns::name::Name;
 use parking_lot::Mutex;
 
 use super::foreign_zone::ForeignZone;
 use super::mutants::Mutant;
 use super::trace::Trace;
-use crate::actors::worker::backends::guard::Guard;
-use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
-use crate::dns::client::{DnsRequest, Exchange, ExchangeError};
-use crate::dns::fake_server::{FakeServer, TransferSource};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::testing::liveness::Liveness;
-use crate::testing::net::{MdnsHandle, WorldNet};
 
 /// Zone contents by name, contact and serial. The contact tells apart a zone that a restore has lost from a later one of
 /// the same name.

@@ -9,14 +9,14 @@ use std::time::Duration;
 use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use hickory_proto::serialize::binary::BinEncodable as _;
+use ordain::testing::Failure;
+use ordain_config::DnssecConfig;
+use ordain_domain::dns::name::Name;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
-use crate::config::DnssecConfig;
-use crate::domain::dns::name::Name;
-use crate::testing::Failure;
 
 pub(super) const ZONE: &str = "signed.test.";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use ordain_domain::service::problems::alarm::{BACKUP, Failure, LastBackup};
+use ordain_domain::zone::parent::{LastVerdict, Problem};
+use ordain_store::fixtures::{at, zone};
+use ordain_store::repo::admin::{alarms, backups};
+use ordain_store::repo::zones::{self, parent_verdicts};
+
 use super::Bench;
-use super::fixtures::{at, zone};
-use crate::domain::service::problems::alarm::{BACKUP, Failure, LastBackup};
-use crate::domain::zone::parent::{LastVerdict, Problem};
-use crate::store::repo::admin::{alarms, backups};
-use crate::store::repo::zones::{self, parent_verdicts};
 
 const SECOND: i64 = 1_000_000;
 
 /// Concurrent reports raise the alarm after the grace, and clear it. A backup ends its alarm.
-pub async fn alarm_is_raised_and_cleared_once(bench: Bench) {
+pub(crate) async fn alarm_is_raised_and_cleared_once(bench: Bench) {
     let (grace, interval) = (Duration::from_secs(60), Duration::from_secs(20));
     let failure = &Failure { reason: "overdue".into(), grace, interval };
     let fail =
@@ -40,7 +41,7 @@ pub async fn alarm_is_raised_and_cleared_once(bench: Bench) {
 }
 
 /// A zone's verdict replaces the one before, and its problem is a warning until the given time.
-pub async fn parent_verdict_is_replaced(bench: Bench) {
+pub(crate) async fn parent_verdict_is_replaced(bench: Bench) {
     let child = &zone("a.example.");
     let ids = &[child.id];
     bench.write(|tx| Box::pin(zones::insert(tx, child, at(1)))).await;

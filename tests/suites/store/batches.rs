@@ -1,19 +1,20 @@
 //! Conformance tests for pipelined, deferred and batched statements: ordering and atomicity.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::{at, name, pool, set, ttl, zone};
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::publishing::PublishContext;
+use ordain_store::repo::recordsets::{self, ChangeContext, Subject};
+use ordain_store::repo::{claims, idempotency, pools, versions, zones};
+use ordain_store::value::args;
+use ordain_store::{Mode, Must, Store, StoreError, Tx};
+
 use super::Bench;
-use super::fixtures::{at, name, pool, set, ttl, zone};
 use super::shorthands;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::zone::Zone;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::publishing::PublishContext;
-use crate::store::repo::recordsets::{self, ChangeContext, Subject};
-use crate::store::repo::{claims, idempotency, pools, versions, zones};
-use crate::store::value::args;
-use crate::store::{Mode, Must, Store, StoreError, Tx};
 
 async fn create(store: &Store, zone: &Zone) {
     store.transact(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await.unwrap();
@@ -31,7 +32,7 @@ async fn digits(bench: &Bench, id: ZoneId) -> u64 {
 }
 
 /// Deferred and awaited statements take effect in the order they were issued.
-pub async fn statements_keep_their_order(bench: Bench) {
+pub(crate) async fn statements_keep_their_order(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let seen = bench
@@ -52,7 +53,7 @@ pub async fn statements_keep_their_order(bench: Bench) {
 }
 
 /// Order is preserved across a long run of deferred statements, even at the start of a transaction.
-pub async fn deferred_statements_are_all_executed(bench: Bench) {
+pub(crate) async fn deferred_statements_are_all_executed(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let add =
@@ -74,7 +75,7 @@ pub async fn deferred_statements_are_all_executed(bench: Bench) {
 }
 
 /// A statement that changes too few rows rolls back the transaction with its `otherwise` error.
-pub async fn checked_statement_that_changes_no_row_rolls_back(bench: Bench) {
+pub(crate) async fn checked_statement_that_changes_no_row_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     for (commit_directly, exists) in [(true, false), (false, false), (true, true), (false, true)] {
@@ -100,7 +101,7 @@ pub async fn checked_statement_that_changes_no_row_rolls_back(bench: Bench) {
 }
 
 /// A constraint violation in a deferred statement fails the commit and rolls everything back.
-pub async fn failed_deferred_statement_rolls_back(bench: Bench) {
+pub(crate) async fn failed_deferred_statement_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let outcomes = ["first", "second"].map(|reply| [("key".to_owned(), reply.to_owned())]);
@@ -124,7 +125,7 @@ pub async fn failed_deferred_statement_rolls_back(bench: Bench) {
 }
 
 /// Mismatched arguments roll back the whole transaction, including the surrounding statements.
-pub async fn invalid_deferred_argument_rolls_back(bench: Bench) {
+pub(crate) async fn invalid_deferred_argument_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let result: Result<(), StoreError> = bench
@@ -143,7 +144,7 @@ pub async fn invalid_deferred_argument_rolls_back(bench: Bench) {
 }
 
 /// Deferred statements are discarded when their transaction is rolled back or dropped.
-pub async fn rollback_discards_deferred_statements(bench: Bench) {
+pub(crate) async fn rollback_discards_deferred_statements(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
@@ -160,7 +161,7 @@ pub async fn rollback_discards_deferred_statements(bench: Bench) {
 }
 
 /// A read transaction rejects deferred writes.
-pub async fn reader_cannot_defer_writes(bench: Bench) {
+pub(crate) async fn reader_cannot_defer_writes(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let result = bench
@@ -189,7 +190,7 @@ async fn change_context(
 }
 
 /// The change context contains the zone, the types at the name and the quotas.
-pub async fn change_context_is_loaded(bench: Bench) {
+pub(crate) async fn change_context_is_loaded(bench: Bench) {
     let (zone, child) = (&zone("example.org."), &zone("a.example.org."));
     let sets = &[
         set(zone, "www.example.org.", RecordType::A, &["192.0.2.1"]),
@@ -226,7 +227,7 @@ pub async fn change_context_is_loaded(bench: Bench) {
 }
 
 /// `zones::advance` saves progress and counters, and rejects a stale version.
-pub async fn an_advance_is_written(bench: Bench) {
+pub(crate) async fn an_advance_is_written(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
     let (id, later) = (one.id, at(77));
@@ -260,7 +261,7 @@ pub async fn an_advance_is_written(bench: Bench) {
 }
 
 /// `zones::advance_all` is atomic and saves each zone's own values.
-pub async fn zones_advance_in_one_batch(bench: Bench) {
+pub(crate) async fn zones_advance_in_one_batch(bench: Bench) {
     let all: Vec<Zone> = (0..7).map(|n| zone(&format!("z{n}.example."))).collect();
     for zone in &all {
         create(&bench.store, zone).await;
@@ -297,7 +298,7 @@ pub async fn zones_advance_in_one_batch(bench: Bench) {
 }
 
 /// Loading publish contexts in a batch gives the same result as loading each alone.
-pub async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
+pub(crate) async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
     let (one, other) = (&zone("example.org."), &zone("example.net."));
     let worker = InstanceId::random();
     for zone in [one, other] {
@@ -324,7 +325,7 @@ pub async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
 }
 
 /// Publishing a new default TTL invalidates older versions and advances the change feed.
-pub async fn a_publish_is_written(bench: Bench) {
+pub(crate) async fn a_publish_is_written(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
     let id = one.id;
@@ -361,7 +362,7 @@ pub async fn a_publish_is_written(bench: Bench) {
 }
 
 /// The publish context contains the zone, claim, pool and SOA. Claiming an already claimed zone is a conflict.
-pub async fn publish_context_is_loaded(bench: Bench) {
+pub(crate) async fn publish_context_is_loaded(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
     let soa = &set(one, "EXAMPLE.org.", RecordType::Soa, &["ns1.example.org. a.example.org. 1 2 3 4 5"]);
@@ -397,7 +398,7 @@ pub async fn publish_context_is_loaded(bench: Bench) {
 }
 
 /// Zones inserted in one batch get distinct, ordered feed positions.
-pub async fn zones_of_one_insert_get_distinct_feed_positions(bench: Bench) {
+pub(crate) async fn zones_of_one_insert_get_distinct_feed_positions(bench: Bench) {
     let before = zone("example.org.");
     create(&bench.store, &before).await;
     let new: &Vec<Zone> = &(0..21).map(|n| zone(&format!("z{n}.example."))).collect();

@@ -1,25 +1,26 @@
 //! Conformance tests for zone shares and ownership transfers.
 
-use super::Bench;
-use super::fixtures::{at, first, name, of, project, set, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ShareId, TransferAcceptId, TransferRequestId};
-use crate::domain::page::{PlainSortKey, Scope};
-use crate::domain::tenancy::ownership_transfer::{
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ShareId, TransferAcceptId, TransferRequestId};
+use ordain_domain::page::{PlainSortKey, Scope};
+use ordain_domain::tenancy::ownership_transfer::{
     TransferAccept, TransferKey, TransferRequest, TransferStatus,
 };
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::StoreError;
-use crate::store::repo::ownership::{shares, transfer_accepts, transfer_requests};
-use crate::store::repo::{recordsets, zones};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, name, of, project, set, zone};
+use ordain_store::repo::ownership::{shares, transfer_accepts, transfer_requests};
+use ordain_store::repo::{recordsets, zones};
+
+use super::Bench;
 
 async fn insert(bench: &Bench, zone: &Zone, now: Timestamp) {
     bench.write(|tx| Box::pin(zones::insert(tx, zone, now))).await;
 }
 
 /// A share is visible to its target and the zone's owner, whoever created it.
-pub async fn share_visibility_follows_the_scope(bench: Bench) {
+pub(crate) async fn share_visibility_follows_the_scope(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let (two, three) = (ShareId::random(), ShareId::random());
@@ -69,7 +70,7 @@ fn request(zone: &Zone, target: Option<&str>, micros: i64) -> TransferRequest {
 }
 
 /// Transfer requests round-trip. A zone has one active request, and a completed one does not block the next.
-pub async fn zone_has_one_active_transfer_request(bench: Bench) {
+pub(crate) async fn zone_has_one_active_transfer_request(bench: Bench) {
     let (zone, other) = (zone("a.example."), zone("b.example."));
     insert(&bench, &zone, at(1)).await;
     insert(&bench, &other, at(1)).await;
@@ -110,7 +111,7 @@ pub async fn zone_has_one_active_transfer_request(bench: Bench) {
 }
 
 /// An accept is visible to the accepting project and is deleted with its request.
-pub async fn accept_is_deleted_with_its_request(bench: Bench) {
+pub(crate) async fn accept_is_deleted_with_its_request(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
     let request = &request(&zone, None, 1);
@@ -139,7 +140,7 @@ pub async fn accept_is_deleted_with_its_request(bench: Bench) {
 }
 
 /// A zone's recordsets are reassigned, with or without those of its guests.
-pub async fn recordsets_are_reassigned(bench: Bench) {
+pub(crate) async fn recordsets_are_reassigned(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
     let sets = ["www.a.example.", "a.example."].map(|text| set(&zone, text, RecordType::A, &["192.0.2.1"]));

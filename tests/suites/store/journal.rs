@@ -1,16 +1,17 @@
 //! Conformance tests for the journal and zone versions.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delta::JournalEntry;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::Author;
+use ordain_store::fixtures::{at, line, ttl, zone};
+use ordain_store::repo::journal::{self, Line};
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{versions, zones};
+
 use super::Bench;
-use super::fixtures::{at, line, ttl, zone};
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delta::JournalEntry;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::Author;
-use crate::store::repo::journal::{self, Line};
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{versions, zones};
 
 const fn generation(number: u64) -> Generation {
     Generation::new(number)
@@ -55,12 +56,12 @@ async fn version(bench: &Bench, zone: ZoneId, serial: u32) -> Option<Generation>
 }
 
 /// Entries round-trip in insertion order.
-pub async fn entries_keep_their_order(bench: Bench) {
+pub(crate) async fn entries_keep_their_order(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(since(&bench, zone.id, 1).await, lines);
     let full = &[JournalEntry {
-        before: super::fixtures::rrset(Some(ttl(0)), &["a"]),
-        after: super::fixtures::rrset(Some(ttl(5)), &["\"b\"", "c"]),
+        before: ordain_store::fixtures::rrset(Some(ttl(0)), &["a"]),
+        after: ordain_store::fixtures::rrset(Some(ttl(5)), &["\"b\"", "c"]),
         ..line(5, "c.example.org.", &[], &[])
     }];
     bench.write(|tx| Box::pin(journal::append(tx, zone.id, full, at(30)))).await;
@@ -69,7 +70,7 @@ pub async fn entries_keep_their_order(bench: Bench) {
 }
 
 /// Adding entries for several zones in one batch is equivalent to appending them individually.
-pub async fn entries_of_many_zones_are_added_in_one_batch(bench: Bench) {
+pub(crate) async fn entries_of_many_zones_are_added_in_one_batch(bench: Bench) {
     let (one, lines) = zone_with_journal(&bench).await;
     let other = zone("example.net.");
     let (one, other) = (&one, &other);
@@ -95,7 +96,7 @@ pub async fn entries_of_many_zones_are_added_in_one_batch(bench: Bench) {
 }
 
 /// A generation range excludes its start, includes its end and respects the limit.
-pub async fn entries_are_selected_by_generation(bench: Bench) {
+pub(crate) async fn entries_are_selected_by_generation(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     for (after, upto, limit, expected) in [
         (1, 3, 9, &lines[..3]),
@@ -111,7 +112,7 @@ pub async fn entries_are_selected_by_generation(bench: Bench) {
 }
 
 /// A version is found only while all later journal entries exist.
-pub async fn trimming_deletes_unreachable_versions(bench: Bench) {
+pub(crate) async fn trimming_deletes_unreachable_versions(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(version(&bench, zone.id, 102).await, Some(generation(2)));
     assert_eq!(version(&bench, zone.id, 999).await, None);
@@ -125,7 +126,7 @@ pub async fn trimming_deletes_unreachable_versions(bench: Bench) {
 }
 
 /// Unpublished entries are never trimmed, however old.
-pub async fn unpublished_entries_are_not_trimmed(bench: Bench) {
+pub(crate) async fn unpublished_entries_are_not_trimmed(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     let trimmable = bench.read(|tx| Box::pin(journal::trimmable(tx, at(1000), 10))).await;
     assert_eq!(trimmable, [(zone.id, generation(3))]);
@@ -135,7 +136,7 @@ pub async fn unpublished_entries_are_not_trimmed(bench: Bench) {
 }
 
 /// Publishing a new default TTL invalidates older versions, because the journal does not record inherited TTLs.
-pub async fn new_default_ttl_ends_ixfr_from_older_versions(bench: Bench) {
+pub(crate) async fn new_default_ttl_ends_ixfr_from_older_versions(bench: Bench) {
     let (zone, _) = zone_with_journal(&bench).await;
     let change = async |seconds: i64, published: Option<u32>| {
         bench
@@ -163,7 +164,7 @@ pub async fn new_default_ttl_ends_ixfr_from_older_versions(bench: Bench) {
 }
 
 /// A serial that masters reused for another generation is ambiguous and is no longer found.
-pub async fn ambiguous_serial_is_not_found(bench: Bench) {
+pub(crate) async fn ambiguous_serial_is_not_found(bench: Bench) {
     let (zone, _) = zone_with_journal(&bench).await;
     let record = async |number: u64| {
         let (serial, generation) = (Serial::new(102), generation(number));
@@ -177,7 +178,7 @@ pub async fn ambiguous_serial_is_not_found(bench: Bench) {
     assert_eq!(record(4).await, None, "stays ambiguous after trimming");
 }
 
-pub async fn lowered_ttl_runs_out_after_its_propagation(bench: Bench) {
+pub(crate) async fn lowered_ttl_runs_out_after_its_propagation(bench: Bench) {
     let (mut zone, _) = zone_with_journal(&bench).await;
     let id = zone.id;
     let remaining_at = async |seconds: i64| {

@@ -3,31 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{InstanceId, NameserverId, PoolId, ServiceStatusId, ZoneId};
+use ordain_domain::page::{ServiceFilter, ServiceSortKey};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::service::instances::status::{Health, ServiceStatus};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+use ordain_store::fixtures::{at, first, line, name, project, set, zone};
+use ordain_store::repo::admin::{quotas, statuses};
+use ordain_store::repo::nameserver_states::NameserverState;
+use ordain_store::repo::outbox::{Limit, Waiting};
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::zones::Published;
+use ordain_store::repo::{
+    claims, fences, idempotency, journal, nameserver_states, outbox, recordsets, versions, zones,
+};
+use ordain_store::{Dialect, Mode, StoreError};
 use uuid::Uuid;
 
 use super::Bench;
-use super::fixtures::{at, first, line, name, project, set, zone};
 use super::shorthands;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{InstanceId, NameserverId, PoolId, ServiceStatusId, ZoneId};
-use crate::domain::page::{ServiceFilter, ServiceSortKey};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::store::repo::admin::{quotas, statuses};
-use crate::store::repo::nameserver_states::NameserverState;
-use crate::store::repo::outbox::{Limit, Waiting};
-use crate::store::repo::ownership::shares;
-use crate::store::repo::zones::Published;
-use crate::store::repo::{
-    claims, fences, idempotency, journal, nameserver_states, outbox, recordsets, versions, zones,
-};
-use crate::store::{Dialect, Mode, StoreError};
 
 fn all_shards() -> Vec<RangeInclusive<Shard>> {
     vec![Shard::FIRST..=Shard::LAST]
@@ -50,7 +50,7 @@ async fn update(bench: &Bench, id: ZoneId, now: Timestamp, change: fn(&mut Zone)
 }
 
 /// Zones lag until their latest change is propagated. They are returned when due, for the requested shards only.
-pub async fn lagging_zones_are_ordered_by_due_time(bench: Bench) {
+pub(crate) async fn lagging_zones_are_ordered_by_due_time(bench: Bench) {
     let (a, b, mut done) = (zone("a.example."), zone("b.example."), zone("c.example."));
     done.progress.propagated = done.progress.generation;
     for (zone, now) in [(&a, 20), (&b, 10), (&done, 5)] {
@@ -106,7 +106,7 @@ async fn feed(bench: &Bench, after: i64) -> Vec<Published> {
 }
 
 /// The feed reports new serials, deletions and pool moves, once per zone, and no other changes.
-pub async fn feed_reports_published_changes(bench: Bench) {
+pub(crate) async fn feed_reports_published_changes(bench: Bench) {
     let (a, b) = (zone("a.example."), zone("b.example."));
     insert(&bench, &a, at(10)).await;
     insert(&bench, &b, at(20)).await;
@@ -142,7 +142,7 @@ pub async fn feed_reports_published_changes(bench: Bench) {
 }
 
 /// Paging skips no zone when clock skew has given several zones the same feed position.
-pub async fn feed_returns_all_zones_at_one_position(bench: Bench) {
+pub(crate) async fn feed_returns_all_zones_at_one_position(bench: Bench) {
     let zones: Vec<_> = ["a.example.", "b.example.", "c.example."].map(zone).into_iter().collect();
     for zone in &zones {
         insert(&bench, zone, at(10)).await;
@@ -162,7 +162,7 @@ pub async fn feed_returns_all_zones_at_one_position(bench: Bench) {
 }
 
 /// Feed positions increase even if a writer's clock is behind or stalled.
-pub async fn feed_advances_when_the_clock_goes_back(bench: Bench) {
+pub(crate) async fn feed_advances_when_the_clock_goes_back(bench: Bench) {
     let (a, b, c) = (zone("a.example."), zone("b.example."), zone("c.example."));
     for (zone, now) in [(&a, 1000), (&b, 5), (&c, 1000)] {
         insert(&bench, zone, at(now)).await;
@@ -175,7 +175,7 @@ pub async fn feed_advances_when_the_clock_goes_back(bench: Bench) {
 }
 
 /// Purging removes a deleted zone with all its rows, and its children move to the grandparent.
-pub async fn purge_deletes_dependent_rows(bench: Bench) {
+pub(crate) async fn purge_deletes_dependent_rows(bench: Bench) {
     let top = zone("example.");
     let gone = Zone { parent_id: Some(top.id), ..zone("b.example.") };
     let child = Zone { parent_id: Some(gone.id), ..zone("a.b.example.") };
@@ -216,7 +216,7 @@ pub async fn purge_deletes_dependent_rows(bench: Bench) {
 }
 
 /// Quotas without an override use the defaults.
-pub async fn quotas_fall_back_to_defaults(bench: Bench) {
+pub(crate) async fn quotas_fall_back_to_defaults(bench: Bench) {
     let (p1, p2) = (&project("p1"), &project("p2"));
     let defaults = Quotas { zones: 3, ..Quotas::default() };
     bench.write(|tx| Box::pin(quotas::set(tx, p1, Resource::ZoneRecords, 7))).await;
@@ -233,7 +233,7 @@ pub async fn quotas_fall_back_to_defaults(bench: Bench) {
 }
 
 /// Heartbeats insert and update status rows. Silent and stopped services are removed.
-pub async fn statuses_follow_heartbeats(bench: Bench) {
+pub(crate) async fn statuses_follow_heartbeats(bench: Bench) {
     let beat = |host: &str, health, micros| ServiceStatus {
         id: ServiceStatusId::random(),
         service_name: "worker".into(),
@@ -281,7 +281,7 @@ pub async fn statuses_follow_heartbeats(bench: Bench) {
 }
 
 /// Once a token has been used, a transaction with an older token fails and rolls back.
-pub async fn older_tokens_are_fenced(bench: Bench) {
+pub(crate) async fn older_tokens_are_fenced(bench: Bench) {
     let claim = async |resource: &'static str, token| {
         bench.store.transact(|tx| Box::pin(fences::claim(tx, resource, token))).await
     };
@@ -316,7 +316,7 @@ pub async fn older_tokens_are_fenced(bench: Bench) {
 }
 
 /// Only one transaction commits per idempotency key, and its reply is stored until it expires.
-pub async fn reply_is_stored_once_per_key(bench: Bench) {
+pub(crate) async fn reply_is_stored_once_per_key(bench: Bench) {
     let settle = async |key: &'static str, reply: &'static str| {
         bench.write(|tx| Box::pin(idempotency::settle(tx, key, reply, at(5)))).await
     };
@@ -336,7 +336,7 @@ pub async fn reply_is_stored_once_per_key(bench: Bench) {
 }
 
 /// The outbox is FIFO and is bounded in size and age.
-pub async fn outbox_keeps_its_order(bench: Bench) {
+pub(crate) async fn outbox_keeps_its_order(bench: Bench) {
     let waiting =
         |body: &str, zone| Waiting { id: (), zone, priority: "info".to_owned(), body: body.to_owned() };
     let zone = Some(ZoneId::random());
@@ -371,7 +371,7 @@ pub async fn outbox_keeps_its_order(bench: Bench) {
 }
 
 /// The outbox limit applies per priority, even if their ids are interleaved.
-pub async fn outbox_limit_applies_per_priority(bench: Bench) {
+pub(crate) async fn outbox_limit_applies_per_priority(bench: Bench) {
     let limit = &Limit::new(3);
     let put = async |priority: &'static str| {
         let one = move || Waiting { id: (), zone: None, priority: priority.to_owned(), body: String::new() };
@@ -401,7 +401,7 @@ pub async fn outbox_limit_applies_per_priority(bench: Bench) {
 }
 
 /// A claim lasts until it expires or is seized, and fencing tokens only increase.
-pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
+pub(crate) async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let (a, b) = (InstanceId::random(), InstanceId::random());
@@ -423,7 +423,7 @@ pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
 }
 
 /// Only the latest poll result of each name server is stored.
-pub async fn newest_nameserver_state_wins(bench: Bench) {
+pub(crate) async fn newest_nameserver_state_wins(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let id = |n: u128| NameserverId::from(Uuid::from_u128(n));
@@ -439,7 +439,7 @@ pub async fn newest_nameserver_state_wins(bench: Bench) {
 }
 
 /// A zone is shared with each project at most once. Targets are listed oldest first.
-pub async fn share_is_unique_per_project(bench: Bench) {
+pub(crate) async fn share_is_unique_per_project(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let share = async |target: &str, micros| {

@@ -1,15 +1,16 @@
 //! Conformance tests for statements that PostgreSQL runs once for many keys.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::{at, line, ttl, zone};
+use ordain_store::repo::next_versions::{self, NextVersion};
+use ordain_store::repo::{journal, published, publishing, recordsets, versions, zones};
+use ordain_store::value::args;
+use ordain_store::{Row, StoreError};
+
 use super::Bench;
-use super::fixtures::{at, line, ttl, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::store::repo::next_versions::{self, NextVersion};
-use crate::store::repo::{journal, published, publishing, recordsets, versions, zones};
-use crate::store::value::args;
-use crate::store::{Row, StoreError};
 
 /// Stores `count` zones, whose names sort by their position.
 async fn create(bench: &Bench, count: usize) -> Vec<Zone> {
@@ -20,7 +21,7 @@ async fn create(bench: &Bench, count: usize) -> Vec<Zone> {
 }
 
 /// Each query gets its own rows, in its own order and within its own limit.
-pub async fn merged_queries_return_the_rows_of_each(bench: Bench) {
+pub(crate) async fn merged_queries_return_the_rows_of_each(bench: Bench) {
     let all = create(&bench, 70).await;
     let mut queries = Vec::new();
     for (n, one) in all.iter().enumerate() {
@@ -42,7 +43,7 @@ pub async fn merged_queries_return_the_rows_of_each(bench: Bench) {
 }
 
 /// Each zone gets its own values. The padding of the list does not hide a row that has changed.
-pub async fn one_outdated_zone_fails_a_merged_update(bench: Bench) {
+pub(crate) async fn one_outdated_zone_fails_a_merged_update(bench: Bench) {
     let mut all = create(&bench, 67).await;
     for (n, zone) in (0..).zip(&mut all) {
         zone.record_count = n;
@@ -66,7 +67,7 @@ pub async fn one_outdated_zone_fails_a_merged_update(bench: Bench) {
 }
 
 /// Each zone of a batch gets its own serial, SOA record and journal entry. A new default TTL ends IXFR only in its zone.
-pub async fn zones_are_published_and_read_back_together(bench: Bench) {
+pub(crate) async fn zones_are_published_and_read_back_together(bench: Bench) {
     let all = &create(&bench, 5).await;
     let soa = |zone: &Zone| format!("ns.{0} a.{0} {1} 2 3 4 5", zone.name, zone.serial);
     let ids = &all.iter().map(|zone| zone.id).collect::<Vec<_>>();

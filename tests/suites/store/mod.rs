@@ -1,41 +1,29 @@
-//! Conformance suite that checks a database engine against the contract of [`crate::store`].
+//! Conformance suite that checks a database engine against the contract of [`ordain_store`].
 //!
-//! ```ignore
-//! ordain::store_suite!(sqlite_in_memory, ordain::store::suite::Rig::new(|| async {
-//!     ordain::store::suite::Bench::new(Store::open("sqlite::memory:").await.unwrap())
-//! }));
-//! ```
-//! This generates a module `sqlite_in_memory` in which each test uses a fresh database.
+//! `store_suite!(name, rig)` generates the module `name`, in which each test uses a fresh database.
 //!
 //! Invariants: tests use only the store's public API. They run multi-threaded and in real time, since an engine may be
 //! behind a socket.
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    clippy::missing_panics_doc,
-    reason = "conformance tests report failure by panicking"
-)]
 
-pub mod alarms;
-pub mod batches;
-pub mod fixtures;
-pub mod handover;
-pub mod journal;
-pub mod maintenance;
-pub mod merged;
-pub mod names;
-pub mod order;
-pub mod pools;
-pub mod recordsets;
-pub mod refreshes;
-pub mod secrets;
-pub mod shorthands;
-pub mod tasks;
-pub mod transactions;
-pub mod transfer;
-pub mod tree;
-pub mod types;
-pub mod zones;
+pub(crate) mod alarms;
+pub(crate) mod batches;
+pub(crate) mod handover;
+pub(crate) mod journal;
+pub(crate) mod maintenance;
+pub(crate) mod merged;
+pub(crate) mod names;
+pub(crate) mod order;
+pub(crate) mod pools;
+pub(crate) mod recordsets;
+pub(crate) mod refreshes;
+pub(crate) mod secrets;
+pub(crate) mod shorthands;
+pub(crate) mod tasks;
+pub(crate) mod transactions;
+pub(crate) mod transfer;
+pub(crate) mod tree;
+pub(crate) mod types;
+pub(crate) mod zones;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -43,18 +31,18 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::zones::Published;
+use ordain_store::{Store, StoreError, Tx};
 
 use self::shorthands::published_after;
-use super::repo::zones::Published;
-use super::{Store, StoreError, Tx};
-use crate::domain::ids::ZoneId;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 type Open<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
 
 /// A factory for empty test databases.
-pub struct Rig(Open<Bench>);
+pub(crate) struct Rig(Open<Bench>);
 
 impl std::fmt::Debug for Rig {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -64,7 +52,7 @@ impl std::fmt::Debug for Rig {
 
 impl Rig {
     /// `open` must create an empty database. The rig migrates it.
-    pub fn new<F>(open: impl Fn() -> F + Send + Sync + 'static) -> Self
+    pub(crate) fn new<F>(open: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Bench> + Send + 'static,
     {
@@ -72,7 +60,7 @@ impl Rig {
     }
 
     /// Runs one test on a fresh database.
-    pub fn run<F: Future<Output = ()>>(&self, point: impl FnOnce(Bench) -> F) {
+    pub(crate) fn run<F: Future<Output = ()>>(&self, point: impl FnOnce(Bench) -> F) {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         runtime.unwrap().block_on(async {
             let bench = (self.0)().await;
@@ -85,9 +73,9 @@ impl Rig {
 
 /// A database under test.
 #[derive(Clone)]
-pub struct Bench {
+pub(crate) struct Bench {
     /// The store under test.
-    pub store: Store,
+    pub(crate) store: Store,
     reopen: Option<Arc<Open<Store>>>,
     keep_alive: Option<Arc<dyn Any + Send + Sync>>,
 }
@@ -109,14 +97,14 @@ async fn published_since(tx: &mut dyn Tx, position: i64, limit: u32) -> Result<V
 impl Bench {
     /// Wraps a database that is deleted with its store.
     #[must_use]
-    pub const fn new(store: Store) -> Self {
+    pub(crate) const fn new(store: Store) -> Self {
         Self { store, reopen: None, keep_alive: None }
     }
 
     /// Declares that the database outlives its store. `reopen` opens it again, as another process would. `keep_alive`
     /// is held until the test ends, for example a temporary directory.
     #[must_use]
-    pub fn lasting<F>(
+    pub(crate) fn lasting<F>(
         self,
         reopen: impl Fn() -> F + Send + Sync + 'static,
         keep_alive: impl Any + Send + Sync,
@@ -201,7 +189,7 @@ macro_rules! store_suite {
             pools: pool_round_trips, unchanged_parts_keep_their_ids, the_version_grows_only_with_changes,
                 pool_names_are_unique, deleting_a_pool_deletes_its_parts, new_ns_set_starts_a_rollout,
                 new_targets_start_a_rollout;
-            upkeep: lagging_zones_are_ordered_by_due_time, feed_reports_published_changes,
+            maintenance: lagging_zones_are_ordered_by_due_time, feed_reports_published_changes,
                 feed_advances_when_the_clock_goes_back, feed_returns_all_zones_at_one_position,
                 purge_deletes_dependent_rows, quotas_fall_back_to_defaults, statuses_follow_heartbeats,
                 older_tokens_are_fenced, reply_is_stored_once_per_key, outbox_keeps_its_order,
@@ -226,7 +214,7 @@ macro_rules! store_suite {
             $($(
                 #[test]
                 fn $point() {
-                    ($rig).run($crate::store::suite::$group::$point);
+                    ($rig).run($crate::suites::store::$group::$point);
                 }
             )+)+
         }

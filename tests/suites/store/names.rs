@@ -1,24 +1,24 @@
 //! Conformance tests for TLDs, blacklists, TSIG keys and the zone create context.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use ordain_domain::ids::{BlacklistId, PoolId, TldId, TsigKeyId};
+use ordain_domain::page::NamedSortKey;
+use ordain_domain::tenancy::blacklist_entry::Blacklist;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use ordain_domain::tenancy::tld::Tld;
+use ordain_domain::zone::Zone;
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, name, pool, project, zone};
+use ordain_store::repo::admin::tlds::Verdict;
+use ordain_store::repo::admin::{blacklists, quotas, tlds, tsig_keys};
+use ordain_store::repo::zones::{CreateContext, CreateRequest};
+use ordain_store::repo::{pools, zones};
 use uuid::Uuid;
 
 use super::Bench;
-use super::fixtures::{at, first, name, pool, project, zone};
 use super::shorthands;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
-use crate::domain::ids::{BlacklistId, PoolId, TldId, TsigKeyId};
-use crate::domain::page::NamedSortKey;
-use crate::domain::tenancy::blacklist_entry::Blacklist;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::tenancy::tld::Tld;
-use crate::domain::zone::Zone;
-use crate::store::StoreError;
-use crate::store::repo::admin::tlds::Verdict;
-use crate::store::repo::admin::{blacklists, quotas, tlds, tsig_keys};
-use crate::store::repo::zones::{CreateContext, CreateRequest};
-use crate::store::repo::{pools, zones};
 
 fn tld(text: &str, micros: i64) -> Tld {
     Tld {
@@ -54,7 +54,7 @@ async fn create_context(bench: &Bench, name: &Name, rules: QuotaRules) -> Create
 }
 
 /// The create context contains everything needed to validate a new zone.
-pub async fn create_context_is_loaded(bench: Bench) {
+pub(crate) async fn create_context_is_loaded(bench: Bench) {
     let existing = &["a.example.", "example.", "b.a.example."].map(zone);
     let gone = &Zone { serial: Serial::new(7), ..zone("b.example.") };
     for one in existing.iter().chain([gone]) {
@@ -87,7 +87,7 @@ pub async fn create_context_is_loaded(bench: Bench) {
 }
 
 /// TLDs round-trip, are unique ignoring case, and are listed in order.
-pub async fn tlds_are_stored(bench: Bench) {
+pub(crate) async fn tlds_are_stored(bench: Bench) {
     let (org, com) = (&tld("org", 1), &tld("co.uk", 2));
     for one in [org, com] {
         bench.write(|tx| Box::pin(tlds::insert(tx, one))).await;
@@ -131,7 +131,7 @@ pub async fn tlds_are_stored(bench: Bench) {
 }
 
 /// Blacklist patterns round-trip, are unique, and are listed in order.
-pub async fn blacklist_patterns_are_stored(bench: Bench) {
+pub(crate) async fn blacklist_patterns_are_stored(bench: Bench) {
     let entry = |pattern: &str, micros| Blacklist {
         id: BlacklistId::random(),
         pattern: pattern.into(),
@@ -164,7 +164,7 @@ pub async fn blacklist_patterns_are_stored(bench: Bench) {
 }
 
 /// TSIG keys round-trip with their secret and scope, and are unique by name.
-pub async fn tsig_keys_are_stored(bench: Bench) {
+pub(crate) async fn tsig_keys_are_stored(bench: Bench) {
     let pool = &pool("one");
     bench.write(|tx| Box::pin(pools::put(tx, pool, at(1)))).await;
     let key = |text: &str, algorithm, micros| TsigKey {

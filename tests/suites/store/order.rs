@@ -2,21 +2,21 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::page::{
+    Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
+};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::Status;
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, of, project, set, ttl, zone};
+use ordain_store::repo::recordsets::Within;
+use ordain_store::repo::{recordsets, tombstones, zones};
 use uuid::Uuid;
 
 use super::Bench;
-use super::fixtures::{at, first, of, project, set, ttl, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::page::{
-    Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
-};
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::Status;
-use crate::store::StoreError;
-use crate::store::repo::recordsets::Within;
-use crate::store::repo::{recordsets, tombstones, zones};
 
 /// Creates zones with equal, distinct and NULL values in every sortable column.
 async fn zones_to_sort(bench: &Bench) -> Vec<Zone> {
@@ -51,7 +51,7 @@ async fn sets_to_sort(bench: &Bench) -> Vec<Recordset> {
     for n in 0_u32..20 {
         let kind = if n % 2 == 0 { RecordType::A } else { RecordType::Txt };
         let mut one = set(&zones[(n % 3) as usize], &format!("r{}.example.", n / 3), kind, &["192.0.2.1"]);
-        one.name = super::fixtures::name(&format!("r{}.z.example.", n / 3));
+        one.name = ordain_store::fixtures::name(&format!("r{}.z.example.", n / 3));
         one.project_id = (n % 3 > 0).then(|| project(&format!("p{}", n % 3)));
         one.created_at = at(i64::from(n % 4));
         one.updated_at = (n % 5 > 1).then(|| at(i64::from(n % 5)));
@@ -99,7 +99,7 @@ macro_rules! page_through {
 }
 
 /// Zones page in a total order under every sort key.
-pub async fn zones_page_in_a_total_order(bench: Bench) {
+pub(crate) async fn zones_page_in_a_total_order(bench: Bench) {
     let all = zones_to_sort(&bench).await;
     let filter = &ZoneFilter::default();
     let keys = [
@@ -139,7 +139,7 @@ pub async fn zones_page_in_a_total_order(bench: Bench) {
 }
 
 /// Recordsets page in a total order under every sort key.
-pub async fn recordsets_page_in_a_total_order(bench: Bench) {
+pub(crate) async fn recordsets_page_in_a_total_order(bench: Bench) {
     let all = sets_to_sort(&bench).await;
     let (filter, within) = (&RecordsetFilter::default(), Within::Owned(&Scope::AllProjects));
     let keys = [
@@ -188,7 +188,7 @@ pub async fn recordsets_page_in_a_total_order(bench: Bench) {
 }
 
 /// Rows without `updated_at` sort first, or last when descending.
-pub async fn rows_never_updated_come_first(bench: Bench) {
+pub(crate) async fn rows_never_updated_come_first(bench: Bench) {
     zones_to_sort(&bench).await;
     let mut page = first(100, ZoneSortKey::UpdatedAt);
     let (scope, filter) = (&Scope::AllProjects, &ZoneFilter::default());
@@ -200,7 +200,7 @@ pub async fn rows_never_updated_come_first(bench: Bench) {
 }
 
 /// An unknown or invisible marker fails with `MarkerNotFound`.
-pub async fn unknown_marker_is_an_error(bench: Bench) {
+pub(crate) async fn unknown_marker_is_an_error(bench: Bench) {
     let all = zones_to_sort(&bench).await;
     let foreign = all.iter().find(|z| z.project_id == Some(project("p2"))).unwrap();
     for marker in [Uuid::new_v4(), foreign.id.uuid()] {
@@ -212,7 +212,7 @@ pub async fn unknown_marker_is_an_error(bench: Bench) {
 }
 
 /// Paging continues after a marker that no longer matches the filter.
-pub async fn a_marker_need_not_match_the_filter(bench: Bench) {
+pub(crate) async fn a_marker_need_not_match_the_filter(bench: Bench) {
     let mut all = zones_to_sort(&bench).await;
     all.sort_by_key(|z| z.name.key());
     let marker = all.iter().find(|z| z.progress.status == Status::Error).unwrap();
@@ -226,7 +226,7 @@ pub async fn a_marker_need_not_match_the_filter(bench: Bench) {
 }
 
 /// A deleted recordset remains a marker for every sort key, until its tombstone expires.
-pub async fn a_deleted_marker_keeps_its_position(bench: Bench) {
+pub(crate) async fn a_deleted_marker_keeps_its_position(bench: Bench) {
     use RecordsetSortKey::{CreatedAt, Id, Name, TenantId, Ttl, Type, UpdatedAt, ZoneId};
     sets_to_sort(&bench).await;
     let (within, filter) = (Within::Owned(&Scope::AllProjects), &RecordsetFilter::default());

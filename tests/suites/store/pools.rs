@@ -1,13 +1,14 @@
 //! Conformance tests for pools and pool rollouts.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId, TsigKeyId, ZoneId};
+use ordain_domain::pool::{NsRecord, Pool};
+use ordain_domain::time::Timestamp;
+use ordain_store::fixtures::{at, name, pool};
+use ordain_store::repo::pool_work::{self, TAKEOVER_DELAY, Work};
+use ordain_store::repo::{pools, zones};
+
 use super::Bench;
-use super::fixtures::{at, name, pool};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId, TsigKeyId, ZoneId};
-use crate::domain::pool::{NsRecord, Pool};
-use crate::domain::time::Timestamp;
-use crate::store::repo::pool_work::{self, TAKEOVER_DELAY, Work};
-use crate::store::repo::{pools, zones};
 
 async fn put(bench: &Bench, pool: &Pool, now: Timestamp) -> Pool {
     bench.write(|tx| Box::pin(pools::put(tx, pool, now))).await
@@ -18,7 +19,7 @@ async fn get(bench: &Bench, id: PoolId) -> Option<Pool> {
 }
 
 /// A pool round-trips by id, by name and in the list.
-pub async fn pool_round_trips(bench: Bench) {
+pub(crate) async fn pool_round_trips(bench: Bench) {
     let (mut one, other) = (pool("one"), pool("other"));
     one.nameservers[0].tsigkey_id = Some(TsigKeyId::random());
     one.targets[1].tsigkey_id = Some(TsigKeyId::random());
@@ -44,7 +45,7 @@ pub async fn pool_round_trips(bench: Bench) {
 }
 
 /// Matching parts keep their stored ids. Only new parts take the ids of the new definition.
-pub async fn unchanged_parts_keep_their_ids(bench: Bench) {
+pub(crate) async fn unchanged_parts_keep_their_ids(bench: Bench) {
     let old = put(&bench, &pool("one"), at(1)).await;
     let mut new = Pool { id: old.id, ..pool("one") };
     new.ns_records.reverse();
@@ -67,7 +68,7 @@ pub async fn unchanged_parts_keep_their_ids(bench: Bench) {
 }
 
 /// An identical write leaves the version unchanged, and any difference increments it.
-pub async fn the_version_grows_only_with_changes(bench: Bench) {
+pub(crate) async fn the_version_grows_only_with_changes(bench: Bench) {
     let old = put(&bench, &pool("one"), at(1)).await;
     let same = put(&bench, &Pool { id: old.id, ..pool("one") }, at(2)).await;
     assert_eq!(same, old);
@@ -102,7 +103,7 @@ pub async fn the_version_grows_only_with_changes(bench: Bench) {
 }
 
 /// Pool names are unique.
-pub async fn pool_names_are_unique(bench: Bench) {
+pub(crate) async fn pool_names_are_unique(bench: Bench) {
     put(&bench, &pool("one"), at(1)).await;
     let same = &pool("one");
     let refused = bench.store.transact(|tx| Box::pin(pools::put(tx, same, at(2)))).await;
@@ -110,7 +111,7 @@ pub async fn pool_names_are_unique(bench: Bench) {
 }
 
 /// Deleting a pool also deletes its parts, so it can be created again.
-pub async fn deleting_a_pool_deletes_its_parts(bench: Bench) {
+pub(crate) async fn deleting_a_pool_deletes_its_parts(bench: Bench) {
     let one = pool("one");
     put(&bench, &one, at(1)).await;
     assert!(bench.write(|tx| Box::pin(pools::delete(tx, one.id))).await);
@@ -120,7 +121,7 @@ pub async fn deleting_a_pool_deletes_its_parts(bench: Bench) {
 }
 
 /// Adding a target starts a rollout, but removing one does not.
-pub async fn new_targets_start_a_rollout(bench: Bench) {
+pub(crate) async fn new_targets_start_a_rollout(bench: Bench) {
     let due = async || bench.read(|tx| Box::pin(pool_work::due(tx, at(i64::MAX)))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
     let mut fewer = old.clone();
@@ -138,7 +139,7 @@ pub async fn new_targets_start_a_rollout(bench: Bench) {
 }
 
 /// Changing the NS set starts a rollout, which stays pending until it is ended.
-pub async fn new_ns_set_starts_a_rollout(bench: Bench) {
+pub(crate) async fn new_ns_set_starts_a_rollout(bench: Bench) {
     let due = async |now| bench.read(|tx| Box::pin(pool_work::due(tx, now))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
     assert_eq!(due(at(i64::MAX)).await, None, "a new pool has no zones");

@@ -1,19 +1,20 @@
 //! Conformance tests for recordsets: storage, derived status and filters.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{FloatingIpId, RecordsetId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::floating_ip::FloatingIp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
+use ordain_store::repo::recordsets::{Generated, RecordsetKey, Within, managed};
+use ordain_store::repo::{recordsets, zones};
+
 use super::Bench;
-use super::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
 use super::shorthands;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{FloatingIpId, RecordsetId, ZoneId};
-use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
-use crate::domain::zone::Zone;
-use crate::domain::zone::floating_ip::FloatingIp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::store::StoreError;
-use crate::store::repo::recordsets::{Generated, RecordsetKey, Within, managed};
-use crate::store::repo::{recordsets, zones};
 
 async fn insert(bench: &Bench, zone: &Zone, sets: &[Recordset]) {
     let zone = &Zone { recordset_count: sets.len() as u64, ..zone.clone() };
@@ -67,7 +68,7 @@ fn initials(sets: &[Recordset]) -> String {
 }
 
 /// Every field of a recordset round-trips, and the zone name is filled in.
-pub async fn recordset_round_trips(bench: Bench) {
+pub(crate) async fn recordset_round_trips(bench: Bench) {
     let zone = zone("Example.org.");
     let full = Recordset {
         ttl: Some(ttl(0)),
@@ -103,7 +104,7 @@ pub async fn recordset_round_trips(bench: Bench) {
 }
 
 /// Name and type are unique within a zone, ignoring case.
-pub async fn name_and_type_are_unique_per_zone(bench: Bench) {
+pub(crate) async fn name_and_type_are_unique_per_zone(bench: Bench) {
     let zone = zone("example.org.");
     let one = set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1"]);
     let other_type = set(&zone, "www.example.org.", RecordType::Aaaa, &["2001:db8::1"]);
@@ -114,7 +115,7 @@ pub async fn name_and_type_are_unique_per_zone(bench: Bench) {
 }
 
 /// Status and action are derived from the zone's progress, and the status filter agrees with them.
-pub async fn status_follows_the_zone(bench: Bench) {
+pub(crate) async fn status_follows_the_zone(bench: Bench) {
     let mut zone = zone("example.org.");
     zone.progress.generation = Generation::new(9);
     zone.progress.published = Generation::new(8);
@@ -145,7 +146,7 @@ pub async fn status_follows_the_zone(bench: Bench) {
 }
 
 /// Each filter matches its own column.
-pub async fn filters_select_sets(bench: Bench) {
+pub(crate) async fn filters_select_sets(bench: Bench) {
     let zone = zone("example.org.");
     let a = Recordset { ttl: Some(ttl(60)), ..set(&zone, "A.example.org.", RecordType::A, &["192.0.2.1"]) };
     let b = Recordset {
@@ -190,7 +191,7 @@ pub async fn filters_select_sets(bench: Bench) {
 }
 
 /// A recordset with several matching records is listed once.
-pub async fn data_is_found_once_per_set(bench: Bench) {
+pub(crate) async fn data_is_found_once_per_set(bench: Bench) {
     let zone = zone("example.org.");
     let one = set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1", "192.0.2.2", "198.51.100.1"]);
     insert(&bench, &zone, std::slice::from_ref(&one)).await;
@@ -201,7 +202,7 @@ pub async fn data_is_found_once_per_set(bench: Bench) {
 }
 
 /// A project's list contains its recordsets in all zones, except deleted zones.
-pub async fn owners_list_their_sets(bench: Bench) {
+pub(crate) async fn owners_list_their_sets(bench: Bench) {
     let (mine, gone) = (zone("a.example."), zone("b.example."));
     let own = set(&mine, "a.a.example.", RecordType::A, &["192.0.2.1"]);
     let foreign =
@@ -220,7 +221,7 @@ pub async fn owners_list_their_sets(bench: Bench) {
 }
 
 /// A recordset is found once by id, with its zone's owner, unless the zone is deleted.
-pub async fn sets_are_located(bench: Bench) {
+pub(crate) async fn sets_are_located(bench: Bench) {
     let zone = zone("example.org.");
     let set =
         Recordset { project_id: Some(project("p2")), ..set(&zone, "a.example.org.", RecordType::A, &[]) };
@@ -233,7 +234,7 @@ pub async fn sets_are_located(bench: Bench) {
 }
 
 /// An update saves all mutable fields, and fails if the row changed since it was read.
-pub async fn an_outdated_set_is_not_written(bench: Bench) {
+pub(crate) async fn an_outdated_set_is_not_written(bench: Bench) {
     let zone = zone("example.org.");
     let one = &set(&zone, "a.example.org.", RecordType::A, &["192.0.2.1"]);
     insert(&bench, &zone, std::slice::from_ref(one)).await;
@@ -248,7 +249,7 @@ pub async fn an_outdated_set_is_not_written(bench: Bench) {
         action: Action::Update,
         ..one.clone()
     };
-    let write = || bench.store.begin(crate::store::Mode::Write);
+    let write = || bench.store.begin(ordain_store::Mode::Write);
     let mut tx = write().await.unwrap();
     recordsets::update(&mut *tx, &mut changed.clone(), at(7)).await.unwrap();
     tx.commit().await.unwrap();
@@ -263,7 +264,7 @@ pub async fn an_outdated_set_is_not_written(bench: Bench) {
 }
 
 /// The types at a name are found regardless of case.
-pub async fn types_at_a_name(bench: Bench) {
+pub(crate) async fn types_at_a_name(bench: Bench) {
     let zone = zone("example.org.");
     let kinds = [RecordType::Txt, RecordType::A, RecordType::Other(65280)];
     let mut sets = kinds.map(|kind| set(&zone, "www.example.org.", kind, &[])).to_vec();
@@ -276,7 +277,7 @@ pub async fn types_at_a_name(bench: Bench) {
 }
 
 /// Iterating over a zone returns each recordset once, for any page size.
-pub async fn paging_through_a_zone_returns_every_recordset(bench: Bench) {
+pub(crate) async fn paging_through_a_zone_returns_every_recordset(bench: Bench) {
     let (zone, other) = (&zone("example.org."), &zone("example.net."));
     let sets: Vec<_> = (0..10)
         .flat_map(|n| {
@@ -299,7 +300,7 @@ pub async fn paging_through_a_zone_returns_every_recordset(bench: Bench) {
 }
 
 /// Generated recordsets are written only if they differ, and always to the same row.
-pub async fn generated_sets_stay_the_same_row(bench: Bench) {
+pub(crate) async fn generated_sets_stay_the_same_row(bench: Bench) {
     let mut zone = zone("example.org.");
     insert(&bench, &zone, &[]).await;
     zone.progress.propagated = Generation::FIRST;
@@ -343,7 +344,7 @@ pub async fn generated_sets_stay_the_same_row(bench: Bench) {
 }
 
 /// A bulk insert of 30 000 recordsets is atomic.
-pub async fn many_sets_are_written_at_once(bench: Bench) {
+pub(crate) async fn many_sets_are_written_at_once(bench: Bench) {
     let zone = zone("example.org.");
     let mut sets: Vec<_> = (0..30_000)
         .map(|n| set(&zone, &format!("w{n}.example.org."), RecordType::A, &["192.0.2.1", "192.0.2.2"]))
@@ -362,7 +363,7 @@ pub async fn many_sets_are_written_at_once(bench: Bench) {
 }
 
 /// A floating IP's PTR recordset is found by name and by project until it is deleted.
-pub async fn ptr_belongs_to_one_floating_ip(bench: Bench) {
+pub(crate) async fn ptr_belongs_to_one_floating_ip(bench: Bench) {
     let zone = zone("113.0.203.in-addr.arpa.");
     let named = |last: u8| {
         let set =

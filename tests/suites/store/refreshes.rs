@@ -1,15 +1,16 @@
 //! Conformance tests for secondary zones: refresh scheduling and whether they are served.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::fixtures::{at, set, zone};
+use ordain_store::repo::refreshes::{self, Refresh};
+use ordain_store::repo::zones::make_primary;
+use ordain_store::repo::{published, recordsets, zones};
+
 use super::Bench;
-use super::fixtures::{at, set, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::zones::make_primary;
-use crate::store::repo::{published, recordsets, zones};
 
 async fn secondary(bench: &Bench, name: &str) -> Zone {
     let zone = Zone { kind: ZoneKind::Secondary, ..zone(name) };
@@ -33,7 +34,7 @@ async fn due(bench: &Bench, now: i64, limit: u32) -> Vec<ZoneId> {
 }
 
 /// Requesting another refresh moves the due time and preserves the `forced` flag.
-pub async fn refresh_is_scheduled_once(bench: Bench) {
+pub(crate) async fn refresh_is_scheduled_once(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await.id;
     assert_eq!(get(&bench, zone).await, None);
     let plain = Refresh { due_at: at(10), forced: false, attempts: 0, checked_at: None, expired: false };
@@ -56,7 +57,7 @@ pub async fn refresh_is_scheduled_once(bench: Bench) {
 }
 
 /// Due zones are limited to the given shards, exclude zones being deleted, and come most overdue first.
-pub async fn refreshes_are_ordered_by_due_time(bench: Bench) {
+pub(crate) async fn refreshes_are_ordered_by_due_time(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await, secondary(&bench, "b.example.").await);
     let mut leaving = secondary(&bench, "c.example.").await;
     request_refresh(&bench, a.id, false, at(20)).await;
@@ -86,7 +87,7 @@ pub async fn refreshes_are_ordered_by_due_time(bench: Bench) {
 }
 
 /// A running refresh can extend its due time only if no other process has changed it.
-pub async fn only_the_lease_holder_moves_the_due_time(bench: Bench) {
+pub(crate) async fn only_the_lease_holder_moves_the_due_time(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await.id, secondary(&bench, "b.example.").await.id);
     request_refresh(&bench, a, false, at(10)).await;
     request_refresh(&bench, b, false, at(10)).await;
@@ -105,7 +106,7 @@ pub async fn only_the_lease_holder_moves_the_due_time(bench: Bench) {
 }
 
 /// A secondary zone is not served before its first transfer or after it expires. The feed reports both transitions.
-pub async fn secondary_zone_is_withheld_until_transferred(bench: Bench) {
+pub(crate) async fn secondary_zone_is_withheld_until_transferred(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await;
     let (id, soa) = (zone.id, set(&zone, "a.example.", RecordType::Soa, &["ns.a. b.c. 1 2 3 4 5"]));
     let soa = &soa;
@@ -161,7 +162,7 @@ pub async fn secondary_zone_is_withheld_until_transferred(bench: Bench) {
 }
 
 /// The size that bounds a zone's growth by IXFR is that of its names and its JSON lists of records.
-pub async fn text_size_counts_one_zone(bench: Bench) {
+pub(crate) async fn text_size_counts_one_zone(bench: Bench) {
     let (filled, empty) = (secondary(&bench, "a.example.").await, secondary(&bench, "b.example.").await);
     let sets =
         &["x.a.example.", "y.a.example."].map(|name| set(&filled, name, RecordType::A, &["192.0.2.1"]));
@@ -171,7 +172,7 @@ pub async fn text_size_counts_one_zone(bench: Bench) {
     }
 }
 
-pub async fn zone_that_becomes_primary_keeps_its_published_version(bench: Bench) {
+pub(crate) async fn zone_that_becomes_primary_keeps_its_published_version(bench: Bench) {
     let old = &secondary(&bench, "example.org.").await;
     let kinds = [RecordType::A, RecordType::Other(46), RecordType::Other(47)];
     let sets = &kinds.map(|kind| set(old, "www.example.org.", kind, &["\\# 4 c0000201"]));

@@ -1,18 +1,19 @@
 //! Conformance tests for static tokens and for encrypted driver and TSIG secrets.
 
+use ordain_domain::auth::static_token::{StaticToken, TokenHash};
+use ordain_domain::ids::{ProjectId, StaticTokenId, TsigKeyId};
+use ordain_store::fixtures::{at, pool};
+use ordain_store::repo::admin::{static_tokens, tsig_keys};
+use ordain_store::repo::pools;
+use ordain_store::value::args;
+use ordain_store::vault::KEY_LENGTH;
+use ordain_store::{Store, Vault};
+
 use super::Bench;
-use super::fixtures::{at, pool};
 use super::shorthands;
-use crate::domain::auth::static_token::{StaticToken, TokenHash};
-use crate::domain::ids::{ProjectId, StaticTokenId, TsigKeyId};
-use crate::store::repo::admin::{static_tokens, tsig_keys};
-use crate::store::repo::pools;
-use crate::store::value::args;
-use crate::store::vault::KEY_LENGTH;
-use crate::store::{Store, Vault};
 
 /// A token is found by its hash until it expires, and its name is unique.
-pub async fn a_static_token_is_found_by_its_hash(bench: Bench) {
+pub(crate) async fn a_static_token_is_found_by_its_hash(bench: Bench) {
     let token = |name: &str, expires_at| StaticToken {
         id: StaticTokenId::random(),
         name: name.to_owned(),
@@ -53,7 +54,7 @@ async fn stored(store: &Store) -> Vec<String> {
 }
 
 /// Plaintext secrets stay readable, can be encrypted later and survive key rotation, without changing the pool version.
-pub async fn secrets_are_encrypted_and_keys_rotated(bench: Bench) {
+pub(crate) async fn secrets_are_encrypted_and_keys_rotated(bench: Bench) {
     let mut one = pool("one");
     one.targets[0].options.insert("api_token".to_owned(), "hunter2".to_owned());
     let (written, key) = (&one, TsigKeyId::random());

@@ -1,17 +1,17 @@
 //! Calls of the repositories that return only the part of a result that a test looks at.
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::store::repo::admin::secrets::{SealReport, seal_readable};
-use crate::store::repo::publishing::{self, PublishContext};
-use crate::store::repo::recordsets::{Generated, by_name_type, set_generated_over};
-use crate::store::repo::zones::{
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+use ordain_store::repo::admin::secrets::{SealReport, seal_readable};
+use ordain_store::repo::publishing::{self, PublishContext};
+use ordain_store::repo::recordsets::{Generated, by_name_type, set_generated_over};
+use ordain_store::repo::zones::{
     CreateContext, CreateRequest, Published, feed_page, load_create_contexts_and_identity,
 };
-use crate::store::{StoreError, Tx};
+use ordain_store::{StoreError, Tx};
 
 /// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
 pub(super) async fn load_context(
@@ -45,7 +45,7 @@ pub(super) async fn set_generated(
 }
 
 /// Loads the create context for each name.
-pub async fn load_create_contexts(
+pub(crate) async fn load_create_contexts(
     tx: &mut dyn Tx,
     request: CreateRequest<'_>,
     take_locks: bool,
@@ -54,7 +54,7 @@ pub async fn load_create_contexts(
 }
 
 /// Returns the change feed entries after the cursor (`position`, `zone`), in order.
-pub async fn published_after(
+pub(crate) async fn published_after(
     tx: &mut dyn Tx,
     position: i64,
     zone: ZoneId,
@@ -64,7 +64,7 @@ pub async fn published_after(
 }
 
 /// Encrypts all secrets, and returns their number. Fails if one cannot be decrypted.
-pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
+pub(crate) async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     let SealReport { sealed, unreadable, refusal } = seal_readable(tx).await?;
     let unreadable = unreadable.first().map(|secret| format!("no key opens the {secret}"));
     refusal.or(unreadable).map_or(Ok(sealed), |reason| Err(StoreError::corrupt("secret", &reason)))

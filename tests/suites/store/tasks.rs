@@ -1,14 +1,15 @@
 //! Conformance tests for import and export jobs, hidden zones and pool pagination.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{TaskId, ZoneId};
+use ordain_domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, of, pool, project, set, zone};
+use ordain_store::repo::{pools, recordsets, tasks, zones};
+
 use super::Bench;
-use super::fixtures::{at, first, of, pool, project, set, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{TaskId, ZoneId};
-use crate::domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
-use crate::store::StoreError;
-use crate::store::repo::{pools, recordsets, tasks, zones};
 
 fn task(kind: TaskKind, owner: &str, micros: i64) -> Task {
     Task {
@@ -26,7 +27,7 @@ fn task(kind: TaskKind, owner: &str, micros: i64) -> Task {
 }
 
 /// Jobs are listed by project and kind, filtered and in order.
-pub async fn jobs_are_seen_by_their_project(bench: Bench) {
+pub(crate) async fn jobs_are_seen_by_their_project(bench: Bench) {
     let zone = ZoneId::random();
     let (a, b) = (task(TaskKind::Import, "p1", 1), task(TaskKind::Import, "p1", 2));
     let c = Task { zone_id: Some(zone), ..task(TaskKind::Export, "p1", 3) };
@@ -61,7 +62,7 @@ pub async fn jobs_are_seen_by_their_project(bench: Bench) {
 }
 
 /// A pending job has one lease at a time. Only the latest lease can finish it, and only once.
-pub async fn job_has_one_lease_holder(bench: Bench) {
+pub(crate) async fn job_has_one_lease_holder(bench: Bench) {
     let (job, later) = (&task(TaskKind::Import, "p1", 5), &task(TaskKind::Export, "p1", 9));
     for one in [job, later] {
         bench.write(|tx| Box::pin(tasks::insert(tx, one, "what"))).await;
@@ -114,7 +115,7 @@ pub async fn job_has_one_lease_holder(bench: Bench) {
 
 /// A hidden zone is invisible and does not reserve its name until it is revealed. A superseded lease cannot save
 /// progress.
-pub async fn hidden_zone_is_revealed_atomically(bench: Bench) {
+pub(crate) async fn hidden_zone_is_revealed_atomically(bench: Bench) {
     let job = &task(TaskKind::Import, "p1", 1);
     bench.write(|tx| Box::pin(tasks::insert(tx, job, "what"))).await;
     let hold = async |now, until| {
@@ -176,7 +177,7 @@ pub async fn hidden_zone_is_revealed_atomically(bench: Bench) {
 }
 
 /// Pools are paginated with all their parts.
-pub async fn pools_are_paginated(bench: Bench) {
+pub(crate) async fn pools_are_paginated(bench: Bench) {
     let mut all = Vec::new();
     for (text, micros) in [("b", 1), ("c", 2), ("a", 3)] {
         let one = pool(text);

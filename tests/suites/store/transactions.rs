@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures::FutureExt as _;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::{at, set, zone};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, Store, StoreError};
 
 use super::Bench;
-use super::fixtures::{at, set, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::store::repo::{recordsets, zones};
-use crate::store::{Mode, Store, StoreError};
 
 async fn create(store: &Store, zone: &Zone) -> Result<(), StoreError> {
     store.transact(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await
@@ -22,14 +22,14 @@ async fn exists(store: &Store, id: ZoneId) -> bool {
 }
 
 /// A commit is visible to transactions that begin later.
-pub async fn a_commit_is_seen_by_later_readers(bench: Bench) {
+pub(crate) async fn a_commit_is_seen_by_later_readers(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await.unwrap();
     assert!(exists(&bench.store, zone.id).await);
 }
 
 /// The next writer can proceed, and sees a commit, before that commit is durable.
-pub async fn next_writer_starts_before_a_commit_is_durable(bench: Bench) {
+pub(crate) async fn next_writer_starts_before_a_commit_is_durable(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
@@ -40,7 +40,7 @@ pub async fn next_writer_starts_before_a_commit_is_durable(bench: Bench) {
 }
 
 /// `transact_within` drops its guard on both success and failure.
-pub async fn batch_guard_is_released_when_the_work_ends(bench: Bench) {
+pub(crate) async fn batch_guard_is_released_when_the_work_ends(bench: Bench) {
     let (zone, guard) = (&zone("example.org."), Arc::new(()));
     for is_duplicate in [false, true] {
         let done =
@@ -51,7 +51,7 @@ pub async fn batch_guard_is_released_when_the_work_ends(bench: Bench) {
 }
 
 /// An error from the closure rolls the transaction back.
-pub async fn an_error_rolls_back(bench: Bench) {
+pub(crate) async fn an_error_rolls_back(bench: Bench) {
     let zone = &zone("example.org.");
     let refused = bench
         .store
@@ -67,7 +67,7 @@ pub async fn an_error_rolls_back(bench: Bench) {
 }
 
 /// A dropped transaction rolls back and does not block the next one.
-pub async fn a_dropped_transaction_leaves_no_trace(bench: Bench) {
+pub(crate) async fn a_dropped_transaction_leaves_no_trace(bench: Bench) {
     let one = zone("example.org.");
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
@@ -77,7 +77,7 @@ pub async fn a_dropped_transaction_leaves_no_trace(bench: Bench) {
 }
 
 /// Cancelling a statement in flight rolls back cleanly.
-pub async fn a_dropped_statement_leaves_no_trace(bench: Bench) {
+pub(crate) async fn a_dropped_statement_leaves_no_trace(bench: Bench) {
     for _ in 0..50 {
         let one = zone("example.org.");
         let mut tx = bench.store.begin(Mode::Write).await.unwrap();
@@ -89,7 +89,7 @@ pub async fn a_dropped_statement_leaves_no_trace(bench: Bench) {
 }
 
 /// After an error, a transaction rejects further statements and the commit.
-pub async fn a_failed_transaction_cannot_be_committed(bench: Bench) {
+pub(crate) async fn a_failed_transaction_cannot_be_committed(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
@@ -100,7 +100,7 @@ pub async fn a_failed_transaction_cannot_be_committed(bench: Bench) {
 }
 
 /// A reader keeps the snapshot of its first statement while others write.
-pub async fn a_reader_sees_one_state(bench: Bench) {
+pub(crate) async fn a_reader_sees_one_state(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     create(&bench.store, &one).await.unwrap();
     let mut reader = bench.store.begin(Mode::Read).await.unwrap();
@@ -112,7 +112,7 @@ pub async fn a_reader_sees_one_state(bench: Bench) {
 }
 
 /// A read transaction rejects writes.
-pub async fn a_reader_cannot_write(bench: Bench) {
+pub(crate) async fn a_reader_cannot_write(bench: Bench) {
     let zone = &zone("example.org.");
     let refused = bench.store.read(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await;
     assert!(matches!(refused, Err(StoreError::Statement { .. })), "{refused:?}");
@@ -120,24 +120,24 @@ pub async fn a_reader_cannot_write(bench: Bench) {
 }
 
 /// A unique violation reports the engine-independent constraint name.
-pub async fn unique_violation_names_its_constraint(bench: Bench) {
+pub(crate) async fn unique_violation_names_its_constraint(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("EXAMPLE.org."));
     create(&bench.store, &one).await.unwrap();
     let taken = create(&bench.store, &other).await.unwrap_err();
     assert!(taken.is_unique(zones::NAME_TAKEN), "{taken:?}");
-    let again = create(&bench.store, &Zone { name: super::fixtures::name("a.example."), ..one }).await;
+    let again = create(&bench.store, &Zone { name: ordain_store::fixtures::name("a.example."), ..one }).await;
     assert!(again.unwrap_err().is_unique("zones_id"));
 }
 
 /// A foreign key violation is reported as `StoreError::Reference`.
-pub async fn foreign_key_violation_is_reported(bench: Bench) {
+pub(crate) async fn foreign_key_violation_is_reported(bench: Bench) {
     let orphan = &set(&zone("example.org."), "www.example.org.", RecordType::A, &["192.0.2.1"]);
     let refused = bench.store.transact(|tx| Box::pin(recordsets::insert(tx, orphan))).await;
     assert_eq!(refused, Err(StoreError::Reference));
 }
 
 /// Concurrent read-modify-write transactions lose no updates.
-pub async fn concurrent_writers_lose_nothing(bench: Bench) {
+pub(crate) async fn concurrent_writers_lose_nothing(bench: Bench) {
     let one = zone("example.org.");
     create(&bench.store, &one).await.unwrap();
     let writers = (0..8).map(|_| {
@@ -162,7 +162,7 @@ pub async fn concurrent_writers_lose_nothing(bench: Bench) {
 }
 
 /// A conflict rolls back the attempt and reruns the closure.
-pub async fn conflict_retries_the_transaction(bench: Bench) {
+pub(crate) async fn conflict_retries_the_transaction(bench: Bench) {
     let (one, attempts) = (&zone("example.org."), &AtomicU32::new(0));
     bench
         .write(|tx| {
@@ -179,7 +179,7 @@ pub async fn conflict_retries_the_transaction(bench: Bench) {
 }
 
 /// A persistent conflict is eventually returned to the caller.
-pub async fn retries_are_limited(bench: Bench) {
+pub(crate) async fn retries_are_limited(bench: Bench) {
     let missing = &zone("example.org.");
     let refused = bench
         .store
@@ -189,7 +189,7 @@ pub async fn retries_are_limited(bench: Bench) {
 }
 
 /// A reopened database contains exactly the committed data.
-pub async fn commits_survive_reopening(bench: Bench) {
+pub(crate) async fn commits_survive_reopening(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     create(&bench.store, &one).await.unwrap();
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();

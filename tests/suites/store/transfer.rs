@@ -1,17 +1,18 @@
 //! Conformance tests for reading the published version of a zone.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::fixtures::{at, line, name, set, ttl, zone};
+use ordain_store::repo::published::{self, PublishedSet, Transfer};
+use ordain_store::repo::recordsets::RecordsetKey;
+use ordain_store::repo::{journal, recordsets, versions, zones};
+use ordain_store::{Mode, StoreError, Tx};
+
 use super::Bench;
-use super::fixtures::{at, line, name, set, ttl, zone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::published::{self, PublishedSet, Transfer};
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::{journal, recordsets, versions, zones};
-use crate::store::{Mode, StoreError, Tx};
 
 /// Reads the rest of a transfer as sorted lines of text.
 async fn drain(tx: &mut dyn Tx, transfer: &mut Transfer, limit: u32) -> Result<Vec<String>, StoreError> {
@@ -122,7 +123,7 @@ const ORIGINAL: [&str; 3] =
     ["a.example.org. 3600 A 192.0.2.1", "b.example.org. 3600 A 192.0.2.1", "c.example.org. 3600 A 192.0.2.1"];
 
 /// Unpublished updates, inserts, deletes and re-creations are undone, for any page size.
-pub async fn changes_after_the_publish_are_undone(bench: Bench) {
+pub(crate) async fn changes_after_the_publish_are_undone(bench: Bench) {
     let zone = created(&bench).await;
     assert_eq!(published(&bench, zone.id, 100).await, ORIGINAL);
     many_changes(&bench, &zone).await;
@@ -132,7 +133,7 @@ pub async fn changes_after_the_publish_are_undone(bench: Bench) {
 }
 
 /// A past generation can be read in separate transactions with any page size, until the journal is trimmed.
-pub async fn past_state_is_paginated(bench: Bench) {
+pub(crate) async fn past_state_is_paginated(bench: Bench) {
     let zone = created(&bench).await;
     let at_first = zone.progress.generation;
     bench.write(|tx| Box::pin(versions::record(tx, zone.id, zone.serial, at_first, at(1)))).await;
@@ -185,7 +186,7 @@ pub async fn past_state_is_paginated(bench: Bench) {
 }
 
 /// Published changes appear in transfers, and later ones do not.
-pub async fn publishing_makes_changes_visible(bench: Bench) {
+pub(crate) async fn publishing_makes_changes_visible(bench: Bench) {
     let zone = created(&bench).await;
     many_changes(&bench, &zone).await;
     publish(&bench, &zone).await;
@@ -204,7 +205,7 @@ pub async fn publishing_makes_changes_visible(bench: Bench) {
 }
 
 /// A new default TTL takes effect at the next publish, for recordsets without their own TTL.
-pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
+pub(crate) async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
     let zone = created(&bench).await;
     let own =
         Recordset { ttl: Some(ttl(5)), ..set(&zone, "own.example.org.", RecordType::A, &["192.0.2.1"]) };
@@ -231,7 +232,7 @@ pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
 }
 
 /// The SOA is in the transfer header, not in its pages. A missing or deleted zone has no transfer.
-pub async fn soa_is_returned_separately(bench: Bench) {
+pub(crate) async fn soa_is_returned_separately(bench: Bench) {
     let zone = created(&bench).await;
     let transfer = bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.unwrap();
     let soa = transfer.soa.as_ref().map(to_text);
@@ -243,7 +244,7 @@ pub async fn soa_is_returned_separately(bench: Bench) {
 }
 
 /// A transfer does not see concurrent writes and publishes.
-pub async fn transfer_reads_one_snapshot(bench: Bench) {
+pub(crate) async fn transfer_reads_one_snapshot(bench: Bench) {
     let zone = created(&bench).await;
     let mut tx = bench.store.begin(Mode::Read).await.unwrap();
     let mut transfer = published::open(&mut *tx, zone.id).await.unwrap().unwrap();
@@ -257,7 +258,7 @@ pub async fn transfer_reads_one_snapshot(bench: Bench) {
 }
 
 /// A name resolves to one zone per pool, and a zone being deleted is withheld.
-pub async fn names_find_their_zones(bench: Bench) {
+pub(crate) async fn names_find_their_zones(bench: Bench) {
     let one = created(&bench).await;
     let elsewhere = &Zone {
         pool_id: PoolId::random(),
@@ -275,7 +276,7 @@ pub async fn names_find_their_zones(bench: Bench) {
 }
 
 /// Small, fully published zones are loaded in a batch, each completely or not at all.
-pub async fn small_zones_are_loaded_in_one_batch(bench: Bench) {
+pub(crate) async fn small_zones_are_loaded_in_one_batch(bench: Bench) {
     let (mut zones_made, mut sets) = (Vec::new(), Vec::new());
     for n in 0..10 {
         let mut made = Zone { recordset_count: 3, ..zone(&format!("z{n}.example.")) };

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::ids::PoolId;
+use ordain_domain::zone::Zone;
+use ordain_store::fixtures::{at, name, zone};
+use ordain_store::repo::zones;
+
 use super::Bench;
-use super::fixtures::{at, name, zone};
-use crate::domain::ids::PoolId;
-use crate::domain::zone::Zone;
-use crate::store::repo::zones;
 
 async fn insert(bench: &Bench, all: &[Zone]) {
     bench
@@ -26,7 +27,7 @@ fn names(zones: &[Zone]) -> Vec<&str> {
 }
 
 /// Ancestors span all pools and exclude the name itself.
-pub async fn ancestors_are_nearest_first(bench: Bench) {
+pub(crate) async fn ancestors_are_nearest_first(bench: Bench) {
     let elsewhere = Zone { pool_id: PoolId::random(), created_at: at(2), ..zone("example.org.") };
     let all =
         ["Example.org.", "b.example.org.", "a.b.example.org.", "xb.example.org.", "other.org."].map(zone);
@@ -43,7 +44,7 @@ pub async fn ancestors_are_nearest_first(bench: Bench) {
 }
 
 /// Descendants are matched at label boundaries only.
-pub async fn descendants_match_whole_labels(bench: Bench) {
+pub(crate) async fn descendants_match_whole_labels(bench: Bench) {
     let all = ["example.org.", "a.example.org.", "B.a.Example.ORG.", "notexample.org.", "dot\\.example.org."];
     insert(&bench, &all.map(zone)).await;
     for (above, expected) in [
@@ -69,7 +70,7 @@ pub async fn descendants_match_whole_labels(bench: Bench) {
 }
 
 /// The scan covers several batches of descendants and skips lookalike names.
-pub async fn descendants_are_found_beyond_a_batch(bench: Bench) {
+pub(crate) async fn descendants_are_found_beyond_a_batch(bench: Bench) {
     let mut all: Vec<_> = (0..250).map(|n| zone(&format!("z{n:03}.example.org."))).collect();
     all.extend((0..250).map(|n| zone(&format!("z{n:03}\\.example.org."))));
     insert(&bench, &all).await;
@@ -80,7 +81,7 @@ pub async fn descendants_are_found_beyond_a_batch(bench: Bench) {
 }
 
 /// Children are counted under their most recent parent.
-pub async fn children_are_counted_and_moved(bench: Bench) {
+pub(crate) async fn children_are_counted_and_moved(bench: Bench) {
     let (old, new) = (zone("org.example."), zone("x.org.example."));
     let children: Vec<_> = ["a.x.org.example.", "b.x.org.example."]
         .map(|n| Zone { parent_id: Some(old.id), ..zone(n) })

@@ -1,10 +1,10 @@
 //! Conformance tests for values, placeholders and migrations.
 
+use ordain_store::value::args;
+use ordain_store::{Row, Store, StoreError, Value};
 use uuid::Uuid;
 
 use super::Bench;
-use crate::store::value::args;
-use crate::store::{Row, Store, StoreError, Value};
 
 const INSERT: &str = "INSERT INTO tasks (id, kind, project_id, status, body, progress, fence, version, created_at) \
      VALUES ($2, 'IMPORT', $3, 'PENDING', $4, $1, 0, 1, $1)";
@@ -20,7 +20,7 @@ async fn stored(bench: &Bench, number: i64, text: Option<&str>) -> Row {
 }
 
 /// Extreme integers, special characters, ids and NULL round-trip.
-pub async fn values_round_trip(bench: Bench) {
+pub(crate) async fn values_round_trip(bench: Bench) {
     for number in [0, -1, 1, i64::MIN, i64::MAX] {
         let mut row = stored(&bench, number, None).await;
         assert_eq!(row.int("progress").unwrap(), number);
@@ -32,14 +32,14 @@ pub async fn values_round_trip(bench: Bench) {
 }
 
 /// `$n` refers to the n-th argument, regardless of where and how often it appears.
-pub async fn arguments_are_bound_by_number(bench: Bench) {
+pub(crate) async fn arguments_are_bound_by_number(bench: Bench) {
     let mut row = stored(&bench, 42, Some("both")).await;
     assert_eq!((row.text("body").unwrap(), row.text("project_id").unwrap()), ("both".into(), "both".into()));
     assert_eq!((row.int("progress").unwrap(), row.int("created_at").unwrap()), (42, 42));
 }
 
 /// A getter fails with `Corrupt` on a wrong type, a missing column or an unexpected NULL.
-pub async fn wrong_column_types_are_errors(bench: Bench) {
+pub(crate) async fn wrong_column_types_are_errors(bench: Bench) {
     let mut row = stored(&bench, 5, None).await;
     for error in [
         row.text("progress").unwrap_err(),
@@ -52,7 +52,7 @@ pub async fn wrong_column_types_are_errors(bench: Bench) {
 }
 
 /// Migrating an up-to-date database changes nothing.
-pub async fn migrating_again_changes_nothing(bench: Bench) {
+pub(crate) async fn migrating_again_changes_nothing(bench: Bench) {
     assert_eq!(bench.store.schema_version().await.unwrap(), Some(Store::latest_version()));
     stored(&bench, 1, None).await;
     bench.store.migrate().await.unwrap();

@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::page::{Scope, ZoneFilter, ZoneSortKey};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::status::{Action, Outcome, Progress, Status, Verdict};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_store::StoreError;
+use ordain_store::fixtures::{at, first, name, of, project, ttl, zone};
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::zones;
 use uuid::Uuid;
 
 use super::Bench;
-use super::fixtures::{at, first, name, of, project, ttl, zone};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::page::{Scope, ZoneFilter, ZoneSortKey};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::status::{Action, Outcome, Progress, Status, Verdict};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::StoreError;
-use crate::store::repo::ownership::shares;
-use crate::store::repo::zones;
 
 async fn insert(bench: &Bench, zones: &[&Zone]) {
     bench
@@ -80,7 +80,7 @@ fn full() -> Zone {
 }
 
 /// Every field of a zone round-trips.
-pub async fn zone_round_trips(bench: Bench) {
+pub(crate) async fn zone_round_trips(bench: Bench) {
     for one in [full(), zone("plain.example.org.")] {
         insert(&bench, &[&one]).await;
         assert_eq!(get(&bench, one.id, Scope::AllProjects).await.as_ref(), Some(&one));
@@ -90,7 +90,7 @@ pub async fn zone_round_trips(bench: Bench) {
 }
 
 /// Zone names are unique per pool, ignoring case.
-pub async fn name_is_unique_per_pool_ignoring_case(bench: Bench) {
+pub(crate) async fn name_is_unique_per_pool_ignoring_case(bench: Bench) {
     let one = zone("example.org.");
     insert(&bench, &[&one]).await;
     let same = &zone("Example.ORG.");
@@ -103,7 +103,7 @@ pub async fn name_is_unique_per_pool_ignoring_case(bench: Bench) {
 }
 
 /// A zone is visible to its owner, its share targets and all-projects callers. `shared` reflects any share.
-pub async fn zone_visibility_follows_the_scope(bench: Bench) {
+pub(crate) async fn zone_visibility_follows_the_scope(bench: Bench) {
     let (one, unowned) = (zone("example.org."), Zone { project_id: None, ..zone("example.net.") });
     insert(&bench, &[&one, &unowned]).await;
     assert_eq!(get(&bench, one.id, of("p1")).await.map(|z| z.shared), Some(false));
@@ -119,7 +119,7 @@ pub async fn zone_visibility_follows_the_scope(bench: Bench) {
 }
 
 /// An update saves all mutable fields and increments the version.
-pub async fn an_update_writes_every_field_and_the_next_version(bench: Bench) {
+pub(crate) async fn an_update_writes_every_field_and_the_next_version(bench: Bench) {
     let old = zone("example.org.");
     insert(&bench, &[&old]).await;
     let (id, created_at, name) = (old.id, old.created_at, old.name.clone());
@@ -139,17 +139,17 @@ pub async fn an_update_writes_every_field_and_the_next_version(bench: Bench) {
 }
 
 /// An update fails if the zone changed since it was read.
-pub async fn an_outdated_zone_is_not_written(bench: Bench) {
+pub(crate) async fn an_outdated_zone_is_not_written(bench: Bench) {
     let one = &zone("example.org.");
     insert(&bench, &[one]).await;
     bench.write(|tx| Box::pin(async { zones::update(tx, &mut one.clone(), at(2)).await })).await;
-    let mut tx = bench.store.begin(crate::store::Mode::Write).await.unwrap();
+    let mut tx = bench.store.begin(ordain_store::Mode::Write).await.unwrap();
     let refused = zones::update(&mut *tx, &mut one.clone(), at(3)).await;
     assert!(refused.unwrap_err().is_retry() && tx.commit().await.is_err());
 }
 
 /// A deleted zone is invisible, and its name can be reused.
-pub async fn deleted_zone_releases_its_name(bench: Bench) {
+pub(crate) async fn deleted_zone_releases_its_name(bench: Bench) {
     let mut one = zone("example.org.");
     one.progress = one.progress.deleting();
     insert(&bench, &[&one]).await;
@@ -173,7 +173,7 @@ pub async fn deleted_zone_releases_its_name(bench: Bench) {
 }
 
 /// Zones are counted per project and per pool.
-pub async fn zones_are_counted_per_project_and_pool(bench: Bench) {
+pub(crate) async fn zones_are_counted_per_project_and_pool(bench: Bench) {
     let other = PoolId::random();
     let (a, b) = (zone("a.example."), Zone { pool_id: other, ..zone("b.example.") });
     let c = Zone { project_id: Some(project("p2")), ..zone("c.example.") };
@@ -202,7 +202,7 @@ fn filter(set: impl FnOnce(&mut ZoneFilter)) -> ZoneFilter {
 }
 
 /// Each filter matches its own column. Names and texts ignore case, and `*` is a wildcard.
-pub async fn filters_select(bench: Bench) {
+pub(crate) async fn filters_select(bench: Bench) {
     let a = Zone { description: Some("first".into()), ttl: ttl(300), ..zone("A.example.org.") };
     let b = Zone { kind: ZoneKind::Secondary, email: "b@example.net".into(), ..zone("b.example.org.") };
     let mut c = Zone { kind: ZoneKind::Catalog, ..zone("c.example.net.") };
@@ -241,7 +241,7 @@ pub async fn filters_select(bench: Bench) {
 }
 
 /// LIKE and GLOB metacharacters other than `*` are literal.
-pub async fn only_the_star_is_a_wildcard(bench: Bench) {
+pub(crate) async fn only_the_star_is_a_wildcard(bench: Bench) {
     for (at, description) in
         ["50% off", "50x off", "a_b", "axb", "[ab]", "a", "who?", "whom", "back\\slash"].iter().enumerate()
     {
@@ -265,7 +265,7 @@ pub async fn only_the_star_is_a_wildcard(bench: Bench) {
 }
 
 /// An oversized filter matches nothing or fails with `StoreError::Argument`, never with another error.
-pub async fn oversized_filters_are_handled(bench: Bench) {
+pub(crate) async fn oversized_filters_are_handled(bench: Bench) {
     insert(&bench, &[&zone("a.example.")]).await;
     let (scope, page) = (&of("p1"), &first(100, ZoneSortKey::Name));
     for text in ["a".repeat(60_000), format!("*{}", "a".repeat(60_000)), "*a".repeat(30_000), "a\0".into()] {
@@ -282,7 +282,7 @@ pub async fn oversized_filters_are_handled(bench: Bench) {
 }
 
 /// A zone shared with several projects appears once in each list.
-pub async fn a_shared_zone_is_listed_once(bench: Bench) {
+pub(crate) async fn a_shared_zone_is_listed_once(bench: Bench) {
     let (mine, shared) = (Zone { project_id: Some(project("p2")), ..zone("a.example.") }, zone("b.example."));
     insert(&bench, &[&mine, &shared, &zone("c.example.")]).await;
     share(&bench, &shared, "p2").await;

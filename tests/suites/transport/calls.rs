@@ -3,24 +3,25 @@
 
 use std::time::Duration;
 
+use ordain::internal::transport::probe::{Echo, EchoFromTheFuture, PassGate, Refuse, Show, Unknown};
+use ordain::internal::transport::{HostConfig, OnceKey, RetryPolicy, codec};
+use ordain::transport::{Cx, Fault, FaultCode};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::{InstanceId, ProjectId};
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
 use tokio::time::Instant;
 
-use super::probe::{Echo, EchoFromTheFuture, PassGate, Refuse, Show, Unknown};
 use super::{Bench, patient, until};
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::{InstanceId, ProjectId};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::transport::{Cx, Fault, FaultCode, HostConfig, OnceKey, RetryPolicy, codec};
 
 /// A call resolves to the handler's reply.
-pub async fn a_call_resolves_to_its_reply(bench: Bench) {
+pub(crate) async fn a_call_resolves_to_its_reply(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let reply = bench.probe().call(&patient(), Echo("döner.example.".into())).await;
     assert_eq!(reply.as_deref(), Ok("döner.example."));
 }
 
 /// A handler's fault reaches the caller unchanged.
-pub async fn a_fault_arrives_as_it_was_raised(bench: Bench) {
+pub(crate) async fn a_fault_arrives_as_it_was_raised(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let violation = Violation {
         path: vec![PathElement::Name("records".into()), PathElement::Index(3)],
@@ -39,7 +40,7 @@ pub async fn a_fault_arrives_as_it_was_raised(bench: Bench) {
 }
 
 /// Request id, caller, trace and idempotency key propagate, and the deadline is never extended.
-pub async fn the_context_travels_along(bench: Bench) {
+pub(crate) async fn the_context_travels_along(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let caller = Identity {
         user: Some("u".into()),
@@ -55,7 +56,7 @@ pub async fn the_context_travels_along(bench: Bench) {
 }
 
 /// A call times out at its deadline, with a fault marked as maybe done.
-pub async fn a_call_resolves_by_its_deadline(bench: Bench) {
+pub(crate) async fn a_call_resolves_by_its_deadline(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     // On a slow machine, the first attempts may expire in transit.
     let mut budget = Duration::from_millis(200);
@@ -73,7 +74,7 @@ pub async fn a_call_resolves_by_its_deadline(bench: Bench) {
 }
 
 /// An expired request is rejected without being started.
-pub async fn expired_work_is_refused_undone(bench: Bench) {
+pub(crate) async fn expired_work_is_refused_undone(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     let dead = Cx::system(Duration::ZERO);
     assert_eq!(bench.probe().call(&dead, PassGate(9)).await, Err(Fault::expired()));
@@ -97,7 +98,7 @@ pub async fn expired_work_is_refused_undone(bench: Bench) {
 }
 
 /// Cancelling the caller does not cancel the handler.
-pub async fn dropping_the_call_does_not_cancel_the_work(bench: Bench) {
+pub(crate) async fn dropping_the_call_does_not_cancel_the_work(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let probe = bench.probe();
     let cx = patient();
@@ -110,7 +111,7 @@ pub async fn dropping_the_call_does_not_cancel_the_work(bench: Bench) {
 }
 
 /// A call to a service without instances fails immediately instead of timing out.
-pub async fn without_an_instance_it_fails_at_once(bench: Bench) {
+pub(crate) async fn without_an_instance_it_fails_at_once(bench: Bench) {
     let fault = bench.probe().call(&patient(), Echo(String::new())).await;
     assert_eq!(fault, Err(Fault::unreachable("probe")));
     let _mounted = bench.mount(HostConfig::default()).await;
@@ -119,7 +120,7 @@ pub async fn without_an_instance_it_fails_at_once(bench: Bench) {
 }
 
 /// Calls are distributed evenly across instances.
-pub async fn calls_go_round_the_instances(bench: Bench) {
+pub(crate) async fn calls_go_round_the_instances(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
     for number in 0..6 {
@@ -133,7 +134,7 @@ pub async fn calls_go_round_the_instances(bench: Bench) {
 }
 
 /// An addressed call reaches only the named instance.
-pub async fn an_addressed_call_reaches_that_instance(bench: Bench) {
+pub(crate) async fn an_addressed_call_reaches_that_instance(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
     two.state.open(3);
@@ -145,14 +146,14 @@ pub async fn an_addressed_call_reaches_that_instance(bench: Bench) {
 }
 
 /// An unknown method results in a fault.
-pub async fn an_unknown_message_is_answered(bench: Bench) {
+pub(crate) async fn an_unknown_message_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let fault = bench.probe().call(&patient(), Unknown).await;
     assert_eq!(fault, Err(Fault::unknown_method("probe", "unknown")));
 }
 
 /// An unknown schema version results in a fault and does not affect the next call.
-pub async fn an_unknown_schema_is_answered(bench: Bench) {
+pub(crate) async fn an_unknown_schema_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let fault = bench.probe().call(&patient(), EchoFromTheFuture { number: 1 }).await;
     let fault = fault.err().unwrap_or_else(|| panic!("expected an unknown schema fault"));
@@ -163,7 +164,7 @@ pub async fn an_unknown_schema_is_answered(bench: Bench) {
 }
 
 /// An oversized message is either delivered in process or rejected before anything is sent.
-pub async fn an_unencodable_size_is_answered(bench: Bench) {
+pub(crate) async fn an_unencodable_size_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let long = "x".repeat(codec::MAX_BODY + 1);
     match bench.probe().retrying(RetryPolicy::NEVER).call(&patient(), Echo(long)).await {
@@ -173,7 +174,7 @@ pub async fn an_unencodable_size_is_answered(bench: Bench) {
 }
 
 /// A service reference can be used from any thread.
-pub async fn services_may_call_from_any_thread(bench: Bench) {
+pub(crate) async fn services_may_call_from_any_thread(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let calls = (0..32).map(|number| {
         let probe = bench.probe();

@@ -1,11 +1,13 @@
 //! Conformance tests for casts and fanouts (guarantees 3 and 4).
 
-use super::probe::{Echo, InLane, Nudge, PassGate};
+use ordain::internal::transport::HostConfig;
+use ordain::internal::transport::probe::{Echo, InLane, Nudge, PassGate};
+use ordain::transport::Fault;
+
 use super::{Bench, patient};
-use crate::transport::{Fault, HostConfig};
 
 /// A cast returns before its handler finishes, and the handler continues.
-pub async fn a_cast_is_accepted_not_done(bench: Bench) {
+pub(crate) async fn a_cast_is_accepted_not_done(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let message = InLane { lane: "a".into(), number: 5 };
     assert_eq!(bench.probe().cast(&patient(), message).await, Ok(()));
@@ -16,12 +18,12 @@ pub async fn a_cast_is_accepted_not_done(bench: Bench) {
 }
 
 /// A cast to a service without instances fails immediately.
-pub async fn a_cast_to_nobody_fails_at_once(bench: Bench) {
+pub(crate) async fn a_cast_to_nobody_fails_at_once(bench: Bench) {
     assert_eq!(bench.probe().cast(&patient(), Nudge(1)).await, Err(Fault::unreachable("probe")));
 }
 
 /// A fanout reaches each live instance once, and no unmounted one.
-pub async fn a_fanout_reaches_each_instance_once(bench: Bench) {
+pub(crate) async fn a_fanout_reaches_each_instance_once(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
     let gone = bench.mount(HostConfig::default()).await;
@@ -41,6 +43,6 @@ pub async fn a_fanout_reaches_each_instance_once(bench: Bench) {
 }
 
 /// A fanout to a service without instances succeeds.
-pub async fn a_fanout_to_nobody_is_no_failure(bench: Bench) {
+pub(crate) async fn a_fanout_to_nobody_is_no_failure(bench: Bench) {
     assert_eq!(bench.probe().fanout(&patient(), Nudge(1)).await, Ok(()));
 }

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use ordain::internal::transport::probe::{InLane, PassGate};
+use ordain::internal::transport::{Drained, HostConfig, RetryPolicy};
+use ordain::transport::{Fault, FaultCode};
 use tokio::task::spawn_local;
 use tokio::time::Instant;
 
-use super::probe::{InLane, PassGate};
 use super::{Bench, patient, until};
-use crate::transport::{Drained, Fault, FaultCode, HostConfig, RetryPolicy};
 
 fn short_deadline() -> Instant {
     Instant::now() + Duration::from_millis(300)
@@ -19,7 +20,7 @@ fn long_deadline() -> Instant {
 }
 
 /// A drain finishes messages that are running, waiting for a permit or queued in a lane.
-pub async fn a_drain_finishes_what_was_accepted(bench: Bench) {
+pub(crate) async fn a_drain_finishes_what_was_accepted(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     for number in 0..3 {
         let message = InLane { lane: "same".into(), number };
@@ -36,7 +37,7 @@ pub async fn a_drain_finishes_what_was_accepted(bench: Bench) {
 }
 
 /// A draining instance gets no new messages. Another instance handles them.
-pub async fn a_drain_takes_nothing_new(bench: Bench) {
+pub(crate) async fn a_drain_takes_nothing_new(bench: Bench) {
     let leaving = bench.mount(HostConfig::default()).await;
     let staying = bench.mount(HostConfig::default()).await;
     let addressed = bench.probe().at(leaving.serving.endpoint().instance);
@@ -58,7 +59,7 @@ pub async fn a_drain_takes_nothing_new(bench: Bench) {
 }
 
 /// A drain ends at its deadline, and unstarted messages fail as not done.
-pub async fn a_drain_ends_at_its_deadline(bench: Bench) {
+pub(crate) async fn a_drain_ends_at_its_deadline(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     let send = |number| {
         let probe = bench.probe().retrying(RetryPolicy::NEVER);
@@ -78,7 +79,7 @@ pub async fn a_drain_ends_at_its_deadline(bench: Bench) {
 }
 
 /// Dropping the `Serving` handle closes the instance immediately.
-pub async fn dropping_the_mount_closes_at_once(bench: Bench) {
+pub(crate) async fn dropping_the_mount_closes_at_once(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     drop(mounted.serving);
     assert_eq!(bench.probe().call(&patient(), PassGate(1)).await, Err(Fault::unreachable("probe")));

@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain::internal::transport::probe::{Echo, Flaky, Fragile, InLane, Meet, Panic, PassGate};
+use ordain::internal::transport::{HostConfig, QueueLimits, RetryPolicy};
+use ordain::transport::{Cx, Fault, FaultCode};
 use tokio::task::spawn_local;
 use tokio::time::Instant;
 
-use super::probe::{Echo, Flaky, Fragile, InLane, Meet, Panic, PassGate};
 use super::{Bench, patient, until};
-use crate::transport::{Cx, Fault, FaultCode, HostConfig, QueueLimits, RetryPolicy};
 
 const LONG: Duration = Duration::from_secs(60);
 
@@ -18,7 +19,7 @@ fn limited(permits: usize, capacity: usize, timeout: Duration) -> HostConfig {
 }
 
 /// Exactly the messages that exceed the permits and the queue are rejected, immediately.
-pub async fn overload_is_answered_at_once(bench: Bench) {
+pub(crate) async fn overload_is_answered_at_once(bench: Bench) {
     let mounted = bench.mount(limited(2, 4, LONG)).await;
     let before = Instant::now();
     let send = |number| {
@@ -49,7 +50,7 @@ pub async fn overload_is_answered_at_once(bench: Bench) {
 }
 
 /// A message that exceeds the queue timeout is rejected well before its deadline.
-pub async fn queued_message_times_out(bench: Bench) {
+pub(crate) async fn queued_message_times_out(bench: Bench) {
     let mounted = bench.mount(limited(1, 8, Duration::from_millis(200))).await;
     let probe = bench.probe();
     let first = spawn_local(async move { probe.call(&patient(), PassGate(1)).await });
@@ -68,7 +69,7 @@ pub async fn queued_message_times_out(bench: Bench) {
 }
 
 /// Concurrent handlers never exceed the number of permits.
-pub async fn work_in_progress_is_bounded(bench: Bench) {
+pub(crate) async fn work_in_progress_is_bounded(bench: Bench) {
     let mounted = bench.mount(limited(3, 64, LONG)).await;
     let calls: Vec<_> = (0..20)
         .map(|number| {
@@ -88,7 +89,7 @@ pub async fn work_in_progress_is_bounded(bench: Bench) {
 }
 
 /// Messages with the same key are handled in order, one at a time.
-pub async fn equal_keys_run_in_order_one_at_a_time(bench: Bench) {
+pub(crate) async fn equal_keys_run_in_order_one_at_a_time(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let order: Vec<u64> = (0..30).collect();
     for number in &order {
@@ -101,7 +102,7 @@ pub async fn equal_keys_run_in_order_one_at_a_time(bench: Bench) {
 }
 
 /// Consecutive batchable messages of a lane run concurrently under one permit, and never overtake other messages.
-pub async fn those_of_a_lane_are_handled_together_if_they_can_be(bench: Bench) {
+pub(crate) async fn those_of_a_lane_are_handled_together_if_they_can_be(bench: Bench) {
     let mounted = bench.mount(limited(2, 64, LONG)).await;
     let meet = |number| Meet { lane: "same".into(), number };
     let alone = |lane: &str, number| InLane { lane: lane.into(), number };
@@ -126,7 +127,7 @@ pub async fn those_of_a_lane_are_handled_together_if_they_can_be(bench: Bench) {
 }
 
 /// A blocked lane does not block others, even with more queued messages than permits.
-pub async fn other_lanes_are_not_held_up(bench: Bench) {
+pub(crate) async fn other_lanes_are_not_held_up(bench: Bench) {
     let mounted = bench.mount(limited(2, 64, LONG)).await;
     for number in 0..20 {
         let message = InLane { lane: "busy".into(), number };
@@ -148,7 +149,7 @@ pub async fn other_lanes_are_not_held_up(bench: Bench) {
 }
 
 /// A full lane rejects new messages. Expired ones free their slots.
-pub async fn a_full_lane_refuses(bench: Bench) {
+pub(crate) async fn a_full_lane_refuses(bench: Bench) {
     let lane = QueueLimits { capacity: 2, patience: LONG };
     let mounted = bench.mount(HostConfig { lane, ..HostConfig::default() }).await;
     let send = |number, cx: Cx| {
@@ -179,7 +180,7 @@ pub async fn a_full_lane_refuses(bench: Bench) {
 }
 
 /// A handler panic results in a fault for its caller and affects nothing else.
-pub async fn a_panic_is_an_internal_fault(bench: Bench) {
+pub(crate) async fn a_panic_is_an_internal_fault(bench: Bench) {
     let mounted = bench.mount(limited(1, 4, LONG)).await;
     for _ in 0..3 {
         let outcome = bench.probe().call(&patient(), Panic).await;
@@ -192,7 +193,7 @@ pub async fn a_panic_is_an_internal_fault(bench: Bench) {
 }
 
 /// A dead actor is restarted. Messages in its mailbox fail as not done, and running handlers continue.
-pub async fn a_killed_actor_is_replaced(bench: Bench) {
+pub(crate) async fn a_killed_actor_is_replaced(bench: Bench) {
     let mounted = bench.mount(limited(1, 8, LONG)).await;
     let send = |number| {
         let probe = bench.probe().retrying(RetryPolicy::NEVER);
@@ -220,7 +221,7 @@ pub async fn a_killed_actor_is_replaced(bench: Bench) {
 }
 
 /// A maybe-done failure is retried only for a repeatable message.
-pub async fn what_may_be_done_is_retried_only_if_repeatable(bench: Bench) {
+pub(crate) async fn what_may_be_done_is_retried_only_if_repeatable(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     assert_eq!(bench.probe().call(&patient(), Flaky(2)).await, Ok(3));
     let outcome = bench.probe().call(&patient(), Fragile(4)).await;

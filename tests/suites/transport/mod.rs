@@ -1,31 +1,26 @@
-//! Conformance suite that checks a transport against the guarantees of [`crate::transport`].
+//! Conformance suite that checks a transport against the guarantees of `src/transport/mod.rs`.
 //!
-//! ```ignore
-//! ordain::transport_suite!(in_process, ordain::transport::suite::Rig::paused(|| async { Arc::new(InProcess::typed()) as _ }));
-//! ```
-//! This generates a module `in_process` with all the tests.
+//! `transport_suite!(name, rig)` generates the module `name` with all the tests.
 //!
 //! Invariants: every test passes on a paused clock and in real time. Tests wait on conditions, and their deadlines are
 //! either far away or short enough to wait out.
 
-pub mod calls;
-pub mod casts;
-pub mod drain;
-pub mod limits;
-pub mod probe;
+pub(crate) mod calls;
+pub(crate) mod casts;
+pub(crate) mod drain;
+pub(crate) mod limits;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, LocalBoxFuture};
-
-use probe::{Probe, ProbeState};
-
-use super::{Cx, Executor, Host, HostConfig, Inbox, Service, ServiceRef, Serving, Transport};
+use ordain::internal::transport::probe::{self, Probe, ProbeState};
+use ordain::internal::transport::{Executor, Host, HostConfig, Inbox, Serving};
+use ordain::transport::{Cx, Service, ServiceRef, Transport};
 
 /// A transport factory and the clock to test it on.
-pub struct Rig {
+pub(crate) struct Rig {
     connect: Box<dyn Fn() -> BoxFuture<'static, Arc<dyn Transport>>>,
     paused: bool,
 }
@@ -38,7 +33,7 @@ impl std::fmt::Debug for Rig {
 
 impl Rig {
     /// Runs tests on one thread with a paused clock, for transports without sockets.
-    pub fn paused<F>(connect: impl Fn() -> F + 'static) -> Self
+    pub(crate) fn paused<F>(connect: impl Fn() -> F + 'static) -> Self
     where
         F: Future<Output = Arc<dyn Transport>> + Send + 'static,
     {
@@ -46,7 +41,7 @@ impl Rig {
     }
 
     /// Runs tests on a multi-thread runtime in real time.
-    pub fn threaded<F>(connect: impl Fn() -> F + 'static) -> Self
+    pub(crate) fn threaded<F>(connect: impl Fn() -> F + 'static) -> Self
     where
         F: Future<Output = Arc<dyn Transport>> + Send + 'static,
     {
@@ -54,7 +49,7 @@ impl Rig {
     }
 
     /// Runs one test on a fresh transport.
-    pub fn run<F: Future<Output = ()> + 'static>(&self, point: impl FnOnce(Bench) -> F + 'static) {
+    pub(crate) fn run<F: Future<Output = ()> + 'static>(&self, point: impl FnOnce(Bench) -> F + 'static) {
         /// Fails a hung test.
         const PAUSED_TIMEOUT: Duration = Duration::from_secs(3600);
         const REAL_TIMEOUT: Duration = Duration::from_secs(600);
@@ -66,13 +61,13 @@ impl Rig {
             assert!(finished.is_ok(), "the test timed out");
         }
         .boxed_local();
-        if self.paused { super::run_paused(work) } else { super::run_threaded(work) }
+        if self.paused { ordain::transport::run_paused(work) } else { ordain::transport::run_threaded(work) }
     }
 }
 
 /// A transport under test.
 #[derive(Clone)]
-pub struct Bench {
+pub(crate) struct Bench {
     transport: Arc<dyn Transport>,
 }
 
@@ -84,25 +79,25 @@ impl std::fmt::Debug for Bench {
 
 /// A mounted probe instance.
 #[derive(Debug)]
-pub struct Mounted {
+pub(crate) struct Mounted {
     /// The state that tests inspect.
-    pub state: Arc<ProbeState>,
+    pub(crate) state: Arc<ProbeState>,
     /// The instance's inbox.
-    pub inbox: Inbox,
+    pub(crate) inbox: Inbox,
     /// The handle that keeps it mounted.
-    pub serving: Serving,
+    pub(crate) serving: Serving,
 }
 
 #[expect(clippy::expect_used, reason = "a test cannot continue without its probe")]
 impl Bench {
     /// Returns a client for the probe service.
     #[must_use]
-    pub fn probe(&self) -> ServiceRef<Probe> {
+    pub(crate) fn probe(&self) -> ServiceRef<Probe> {
         ServiceRef::new(Arc::clone(&self.transport))
     }
 
     /// Mounts a new probe instance.
-    pub async fn mount(&self, config: HostConfig) -> Mounted {
+    pub(crate) async fn mount(&self, config: HostConfig) -> Mounted {
         let state = ProbeState::new();
         let executor = Executor::current().expect("the suite runs in an actix system");
         let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &executor);
@@ -114,12 +109,12 @@ impl Bench {
 
 /// Returns a context with a generous deadline of two minutes.
 #[must_use]
-pub fn patient() -> Cx {
+pub(crate) fn patient() -> Cx {
     Cx::system(Duration::from_secs(120))
 }
 
 /// Waits until `condition` holds. Sleeps 1 ms between checks, which lets a paused clock advance.
-pub async fn until(condition: impl Fn() -> bool) {
+pub(crate) async fn until(condition: impl Fn() -> bool) {
     while !condition() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -153,7 +148,7 @@ macro_rules! transport_suite {
             $($(
                 #[test]
                 fn $point() {
-                    ($rig).run($crate::transport::suite::$group::$point);
+                    ($rig).run($crate::suites::transport::$group::$point);
                 }
             )+)+
         }

@@ -4,14 +4,14 @@
 use std::borrow::Cow;
 
 use futures::future::BoxFuture;
-use ordain::domain::page::{
+use ordain_domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
 };
-use ordain::domain::service::periodic::shard::Shard;
-use ordain::store::repo::recordsets::{self, Within};
-use ordain::store::repo::zones;
-use ordain::store::suite::fixtures::{at, of};
-use ordain::store::{Dialect, Mode, Row, Store, StoreError, Tx, Value, Vault};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_store::fixtures::{at, of};
+use ordain_store::repo::recordsets::{self, Within};
+use ordain_store::repo::zones;
+use ordain_store::{Dialect, Mode, Row, Store, StoreError, Tx, Value, Vault};
 use uuid::Uuid;
 
 use super::super::engine::Database;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::zone::Zone;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::domain::zone::status::Status;
-use ordain::store::repo::{recordsets, zones};
-use ordain::store::suite::fixtures::{at, project, set, zone};
-use ordain::store::{Mode, Row, Store};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::Status;
+use ordain_store::fixtures::{at, project, set, zone};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, Row, Store};
 use uuid::Uuid;
 
 use super::super::engine::Database;

@@ -1,15 +1,15 @@
 //! Every way of reading a list gives the page and total that filtering and sorting in memory gives.
 
-use ordain::domain::ids::ProjectId;
-use ordain::domain::page::{
+use ordain_domain::ids::ProjectId;
+use ordain_domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
 };
-use ordain::domain::time::Timestamp;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::domain::zone::{Zone, ZoneKind};
-use ordain::store::repo::recordsets::{self, Within};
-use ordain::store::repo::zones;
-use ordain::store::suite::fixtures::of;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::fixtures::of;
+use ordain_store::repo::recordsets::{self, Within};
+use ordain_store::repo::zones;
 use uuid::Uuid;
 
 use super::super::engine::Database;

@@ -1,15 +1,15 @@
 //! Varied zones and recordsets, enough of them that a project's lists cannot simply be sorted.
 
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::serial::Serial;
-use ordain::domain::ids::{ShareId, ZoneId};
-use ordain::domain::zone::generation::Generation;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::domain::zone::status::Status;
-use ordain::domain::zone::{Zone, ZoneKind};
-use ordain::store::repo::{recordsets, zones};
-use ordain::store::suite::fixtures::{at, project, set, ttl, zone};
-use ordain::store::{Store, StoreError, Value};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ShareId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::fixtures::{at, project, set, ttl, zone};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Store, StoreError, Value};
 
 const ZONES: u32 = 1300;
 /// Recordsets of the first zone.

@@ -1,11 +1,11 @@
 //! The column `source` is filled for the recordsets that release 0.7.0 writes, before the migration and after it.
 
-use ordain::domain::ids::RecordsetId;
-use ordain::domain::zone::Zone;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::store::repo::{recordsets, zones};
-use ordain::store::suite::fixtures::{at, name, zone};
-use ordain::store::{Mode, Store};
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::fixtures::{at, name, zone};
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{Mode, Store};
 
 use super::super::engine::Database;
 use super::derived::assert_derived;

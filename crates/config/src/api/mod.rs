@@ -9,12 +9,13 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ordain_domain::service::instances::update_limits::UpdateLimits;
+
 use self::proxies::ProxyHeader;
-use crate::config::parse::network::Network;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
-use crate::domain::service::instances::update_limits::UpdateLimits;
+use crate::parse::network::Network;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 choices! {
     /// An extension of the `/admin` API.
@@ -132,7 +133,7 @@ section! {
 
 impl ApiConfig {
     /// The maintenance mode and the rate limit, which mdns also applies to dynamic updates.
-    pub(crate) fn update_limits(&self) -> UpdateLimits {
+    pub fn update_limits(&self) -> UpdateLimits {
         UpdateLimits::new(self.maintenance_mode, self.rate_limit, self.rate_burst)
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::config::parse::setting::{Setting, expected};
+use crate::parse::setting::{Setting, expected};
 
 /// A header in which a proxy names its client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

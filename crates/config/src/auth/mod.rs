@@ -14,9 +14,9 @@ use serde_json::Value;
 
 use self::oidc::OidcConfig;
 use self::tokens::TokenConfig;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, choices, expected};
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, choices, expected};
 
 const EXAMPLE_ID: &str = "0123456789abcdef0123456789abcdef";
 
@@ -206,7 +206,7 @@ impl Setting for Password {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     #[test]
     fn keystone_password_is_required_and_redacted() {

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper::Uri;
+use ordain_domain::auth::oidc::groups::{GroupMapping, MAX_PROJECT_CHARS, is_pattern};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::config::Password;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, expected};
-use crate::domain::auth::oidc::groups::{GroupMapping, MAX_PROJECT_CHARS, is_pattern};
+use crate::Password;
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, expected};
 
 const TOKEN_LIFETIMES: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(7 * 86_400);
@@ -66,17 +66,17 @@ section! {
 }
 
 impl OidcConfig {
-    pub(crate) const fn is_on(&self) -> bool {
+    pub const fn is_on(&self) -> bool {
         !self.issuer.is_empty()
     }
 
     /// Whether the provider runs on this host.
-    pub(crate) fn is_on_loopback(&self) -> bool {
+    pub fn is_on_loopback(&self) -> bool {
         self.issuer.parse::<Uri>().is_ok_and(|issuer| is_loopback(&issuer))
     }
 
     /// Whether the provider may name `url` as one of its endpoints.
-    pub(crate) fn allows_endpoint(&self, url: &str) -> bool {
+    pub fn allows_endpoint(&self, url: &str) -> bool {
         is_protected(url) && (url.starts_with("https://") || self.issuer.starts_with("http://"))
     }
 }
@@ -134,7 +134,7 @@ impl Setting for GroupMapping {
 mod tests {
     use serde_json::{Value, json};
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     fn tree(key: &str, value: Value) -> Value {
         let mut oidc = json!({"issuer": "https://id.example/", "group_pattern": "dns-{project}"});

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
-use crate::domain::auth::policy::Defaults;
+use ordain_domain::auth::policy::Defaults;
+
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 section! {
     /// `[policy]`

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::parse::section::section;
+use crate::parse::section::section;
 
 section! {
     /// The limits on tokens that are made through the API, and whether they work beside Keystone.

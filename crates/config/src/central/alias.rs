@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::config::parse::section::section;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::zone::alias::refresh::Intervals;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::zone::alias::refresh::Intervals;
+
+use crate::parse::section::section;
 
 section! {
     /// `[alias]`, read by central.
@@ -30,15 +31,15 @@ section! {
 }
 
 impl AliasConfig {
-    pub(crate) const fn is_enabled(&self) -> bool {
+    pub const fn is_enabled(&self) -> bool {
         !self.resolvers.is_empty()
     }
 
-    pub(crate) fn resolver_addresses(&self) -> Vec<HostPort> {
+    pub fn resolver_addresses(&self) -> Vec<HostPort> {
         self.resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect()
     }
 
-    pub(crate) const fn intervals(&self) -> Intervals {
+    pub const fn intervals(&self) -> Intervals {
         Intervals { min: self.min_interval, max: self.max_interval, rewrite: self.rewrite_interval }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::config::parse::section::section;
+use crate::parse::section::section;
 
 section! {
     /// `[delegation]`, read by central.
@@ -13,10 +13,10 @@ section! {
         /// Recursive resolvers, as address and port, through which workers find the servers of a parent zone.
         /// Its DS records can stop a change that removes a key, but never advance a rollover. If empty, the
         /// resolvers of the section dnssec are used. Without any, nothing is looked up.
-        pub(crate) resolvers: Vec<SocketAddr> = get(Vec::new());
+        pub resolvers: Vec<SocketAddr> = get(Vec::new());
         /// How often the zones of the default pool are checked for a lost delegation, a wrong DS record or wrong
         /// glue, which `ordain status` then reports; 0 for never.
-        pub(crate) check_interval: Duration = get(Duration::ZERO);
+        pub check_interval: Duration = get(Duration::ZERO);
     }
     impl Default;
 }

@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::config::parse::section::section;
-use crate::domain::dnssec::lifecycle::Policy;
+use ordain_domain::dnssec::lifecycle::Policy;
+
+use crate::parse::section::section;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -30,7 +31,7 @@ section! {
 }
 
 impl DnssecConfig {
-    pub(crate) fn policy(&self) -> Policy {
+    pub fn policy(&self) -> Policy {
         let [zsk_lifetime, ksk_lifetime] = [self.zsk_lifetime, self.ksk_lifetime]
             .map(|lifetime| Some(lifetime).filter(|one| !one.is_zero()));
         Policy { zsk_lifetime, ksk_lifetime, parent_ds_ttl: self.parent_ds_ttl, margin: self.margin }

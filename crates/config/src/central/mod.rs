@@ -9,16 +9,17 @@ pub(super) mod neutron;
 pub(super) mod searches;
 pub(super) mod zones;
 
+use ordain_domain::dns::hostname::check_email;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{PoolId, ProjectId};
+use ordain_domain::pool::scheduler::Filter;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+
 use self::searches::SearchConfig;
 use self::zones::ZonesConfig;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
-use crate::domain::dns::hostname::check_email;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::pool::scheduler::Filter;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 const MAX_SECONDS: u32 = i32::MAX as u32;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, choices, expected};
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, choices, expected};
 
 choices! {
     /// An endpoint interface in the service catalog.
@@ -87,7 +87,7 @@ impl Setting for RegionUrl {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     #[test]
     fn endpoint_requires_region_and_url() {

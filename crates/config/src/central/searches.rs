@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::parse::section::section;
+use crate::parse::section::section;
 
 section! {
     /// The limits of one central on searches: lists of zones or recordsets that read far more rows than

@@ -1,9 +1,10 @@
 //! `[central.zones]`: the names and SOA timers that the owners of zones may choose.
 
-use crate::config::parse::section::section;
-use crate::domain::dns::hostname::is_label;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::timers::{Bounds, TimerLimits};
+use ordain_domain::dns::hostname::is_label;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::timers::{Bounds, TimerLimits};
+
+use crate::parse::section::section;
 
 const MAX_SECONDS: u32 = i32::MAX as u32;
 const DAY: u32 = 86_400;
@@ -55,7 +56,7 @@ impl ZonesConfig {
         self.one_label_names.iter().any(|listed| undotted(listed).eq_ignore_ascii_case(label))
     }
 
-    pub(crate) const fn timer_limits(&self) -> TimerLimits {
+    pub const fn timer_limits(&self) -> TimerLimits {
         TimerLimits {
             refresh: Bounds { min: self.min_soa_refresh, max: self.max_soa_refresh },
             retry: Bounds { min: self.min_soa_retry, max: self.max_soa_retry },

@@ -1,11 +1,12 @@
 //! Maps the broker, notification and database options.
 
+use ordain_domain::url::encode;
+
 use super::mapper::{Found, Mapper, Opt, integer, text};
 use super::options::{DEFAULT, DEFAULT_STATE_PATH};
-use crate::config::BrokerUrl;
-use crate::config::parse::broker_url::decode;
-use crate::config::parse::ini;
-use crate::domain::url::encode;
+use crate::BrokerUrl;
+use crate::parse::broker_url::decode;
+use crate::parse::ini;
 
 const RABBIT: &str = "oslo_messaging_rabbit";
 const NOTIFICATIONS: &str = "oslo_messaging_notifications";

@@ -10,9 +10,9 @@ use sha2::{Digest as _, Sha256};
 use super::Role;
 use super::connections::state_path;
 use super::mapper::{Found, Mapper, text};
-use crate::config::BrokerUrl;
-use crate::config::load::host_name;
-use crate::config::parse::broker_url::decode;
+use crate::BrokerUrl;
+use crate::load::host_name;
+use crate::parse::broker_url::decode;
 
 pub(super) const KIND: &str = "coordinator.kind";
 pub(super) const LISTEN: &str = "coordinator.raft.listen";

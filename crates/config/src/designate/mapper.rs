@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::options::{Given, Options};
-use crate::config::parse::{duration, ini};
+use crate::parse::{duration, ini};
 
 /// A section and a key of Designate's. Alternative keys are separated by `|`, and the first that is set counts.
 pub(super) type Opt<'a> = (&'a str, &'a str);

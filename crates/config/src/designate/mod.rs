@@ -29,7 +29,6 @@ use super::{Settings, ValidationError};
 
 /// One argument of the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Input {
     /// `--config-file`
     File(PathBuf),
@@ -115,7 +114,6 @@ impl Needs {
 
 /// Designate's configuration files.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Files {
     /// The files and directories, from the lowest precedence to the highest.
     pub inputs: Vec<Input>,
@@ -125,7 +123,6 @@ pub struct Files {
 
 /// A configuration read from Designate's files.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Loaded {
     /// The configuration.
     pub settings: Settings,
@@ -161,7 +158,6 @@ impl Files {
     ///
     /// # Errors
     /// See [`Self::load`].
-    #[doc(hidden)]
     pub fn load_over(
         &self,
         base: Option<&Path>,

@@ -7,8 +7,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::{Files, Input};
-use crate::config::load::{ConfigError, host_name};
-use crate::config::parse::ini::{self, Assignment};
+use crate::load::{ConfigError, host_name};
+use crate::parse::ini::{self, Assignment};
 
 pub(super) const DEFAULT: &str = "DEFAULT";
 pub(super) const DEFAULT_STATE_PATH: &str = "/var/lib/designate";

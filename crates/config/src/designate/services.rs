@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use super::mapper::{Found, Mapper, boolean, expected, integer, list, text};
 use super::options::DEFAULT;
-use crate::config::{AdminExtension, TaskName};
+use crate::{AdminExtension, TaskName};
 
 const API: &str = "service:api";
 const WORKER: &str = "service:worker";
@@ -51,7 +51,7 @@ pub(super) fn map(m: &mut Mapper) {
 }
 
 /// The section and the name of the option for one of Ordain's own keys.
-pub(in crate::config) fn own_option(key: &str) -> Option<(&'static str, &'static str)> {
+pub(crate) fn own_option(key: &str) -> Option<(&'static str, &'static str)> {
     OWN_OPTIONS.into_iter().find(|(own, _)| *own == key).map(|(_, option)| option)
 }
 

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::config::{
-    AuthStrategy, CoordinatorKind, DatabaseUrl, NotificationDriver, TaskName, TransportKind,
-};
+use crate::{AuthStrategy, CoordinatorKind, DatabaseUrl, NotificationDriver, TaskName, TransportKind};
 
 const SHARED: &str = "\
 [DEFAULT]
@@ -67,7 +65,7 @@ fn maps_a_shared_file() {
     let Loaded { settings, warnings, .. } = load(SHARED, Needs::CHECK).unwrap();
     let amqp = &settings.transport.amqp;
     assert_eq!(
-        amqp.urls.iter().map(crate::config::BrokerUrl::secret).collect::<Vec<_>>(),
+        amqp.urls.iter().map(crate::BrokerUrl::secret).collect::<Vec<_>>(),
         ["amqps://dns:pa%24s%2F@mq1:5671/%2f", "amqps://dns:other@[2001:db8::5]:5671/%2f"]
     );
     assert_eq!((settings.transport.kind, amqp.quorum_queues), (TransportKind::Amqp, true));

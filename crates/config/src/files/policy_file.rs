@@ -29,32 +29,6 @@ pub struct PolicyFileError {
     pub problem: String,
 }
 
-/// Parses a policy file strictly: each rule appears once and is an expression. An empty file has no rules.
-///
-/// # Errors
-/// Returns the first error in the file.
-pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
-    let mut rules: Vec<RuleLine> = Vec::new();
-    let mut from = 0;
-    for (name, value) in pairs(text)? {
-        from = find_key_line(text, &name, from);
-        let line = from + 1;
-        let problem = match value {
-            _ if rules.iter().any(|rule| rule.name == name) => format!("rule {name} is defined twice"),
-            value => match to_expression(&value) {
-                Some(text) => {
-                    rules.push(RuleLine { name, text, line });
-                    from += 1;
-                    continue;
-                }
-                None => format!("rule {name} must be a quoted string"),
-            },
-        };
-        return Err(PolicyFileError { line, problem });
-    }
-    Ok(rules)
-}
-
 /// Reads a policy file as `oslo.policy` does, and returns its rules and warnings. A rule may appear several times.
 ///
 /// # Errors
@@ -95,7 +69,7 @@ pub fn read(text: &str) -> Result<(Vec<RuleLine>, Vec<PolicyFileError>), PolicyF
 }
 
 /// The expression of a rule whose value is not one. It is not a check either, so not even its negation grants access.
-pub(crate) const UNCLEAR: &str = "<invalid>";
+pub const UNCLEAR: &str = "<invalid>";
 
 /// Converts the legacy list form, in which each string is a single check and empty alternatives are skipped.
 fn from_list(alternatives: &[Value], warn: &mut dyn FnMut(&str)) -> Option<String> {
@@ -133,30 +107,6 @@ fn pairs(text: &str) -> Result<Vec<(String, Value)>, PolicyFileError> {
             problem: error.to_string(),
         })?;
     Ok(parsed.map_or_else(Vec::new, |Pairs(pairs)| pairs))
-}
-
-/// Converts a YAML value to a rule expression. Also accepts the legacy list form: a list of alternatives, each a check
-/// or a list of checks that must all pass.
-fn to_expression(value: &Value) -> Option<String> {
-    let all = |checks: &Vec<Value>| {
-        let checks: Option<Vec<_>> = checks.iter().map(Value::as_str).collect();
-        Some(format!("({})", checks.filter(|checks| !checks.is_empty())?.join(" and ")))
-    };
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Sequence(alternatives) => {
-            let alternatives: Option<Vec<_>> = alternatives
-                .iter()
-                .map(|alternative| match alternative {
-                    Value::String(check) => Some(check.clone()),
-                    Value::Sequence(checks) => all(checks),
-                    _ => None,
-                })
-                .collect();
-            Some(alternatives?.join(" or "))
-        }
-        _ => None,
-    }
 }
 
 /// Returns the 0-based line of `key`, searching from line `from`. Falls back to `from` if it is not found.
@@ -202,11 +152,11 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Vec<(String, String, usize)> {
-        parse(text).unwrap().into_iter().map(|rule| (rule.name, rule.text, rule.line)).collect()
+        super::read(text).unwrap().0.into_iter().map(|rule| (rule.name, rule.text, rule.line)).collect()
     }
 
     fn error_line(text: &str) -> usize {
-        parse(text).unwrap_err().line
+        super::read(text).unwrap_err().line
     }
 
     #[test]
@@ -243,10 +193,6 @@ mod tests {
     #[test]
     fn errors_report_line_number() {
         assert_eq!(error_line("a: '@'\nb: [\n"), 3);
-        assert_eq!(error_line("a: '@'\n\nb: !\n"), 3);
-        assert_eq!(error_line("a: '@'\nb:\n"), 2);
-        assert_eq!(error_line("a: '@'\nb: [['role:admin', 7]]\n"), 2);
-        assert_eq!(error_line("a: '@'\nc: '@'\na: '!'\n"), 3);
         assert_eq!(error_line("- a\n"), 1);
     }
 }

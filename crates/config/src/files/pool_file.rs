@@ -9,18 +9,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use base64::Engine as _;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::{Denial, POOL_ATTRIBUTE};
+use ordain_domain::ids::{PoolId, TargetId, TsigKeyId, ZoneId};
+use ordain_domain::pool::options::{self, CA_PEM, CERT_PEM, KEY_PEM, RNDC_OPTIONS};
+use ordain_domain::pool::{MAX_PRIORITY, Target, catalog, joining, ns_addresses, visibility};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::pool_text::{HIDDEN, is_secret_option};
-use crate::config::parse::reader::{self, Section, ValidationError};
-use crate::config::parse::setting::choices;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
-use crate::domain::ids::{PoolId, TargetId, TsigKeyId, ZoneId};
-use crate::domain::pool::options::{self, CA_PEM, CERT_PEM, KEY_PEM, RNDC_OPTIONS};
-use crate::domain::pool::{MAX_PRIORITY, Target, catalog, joining, ns_addresses, visibility};
+use crate::parse::reader::{self, Section, ValidationError};
+use crate::parse::setting::choices;
 
 /// The names of the drivers that Ordain includes.
 pub const BUILT_IN_DRIVERS: [&str; 10] =
@@ -63,7 +63,6 @@ pub struct PoolSpec {
 
 impl PoolSpec {
     /// Returns a warning for each option that its target's driver ignores.
-    #[doc(hidden)]
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let targets: Vec<Target> = self.targets.iter().flatten().map(TargetSpec::to_target).collect();
@@ -142,7 +141,7 @@ pub enum PoolFileError {
         message: String,
     },
     /// One or more keys or values are invalid.
-    #[error("the pool file has {} error(s):{}", mistakes.len(), crate::config::format_errors(mistakes))]
+    #[error("the pool file has {} error(s):{}", mistakes.len(), crate::format_errors(mistakes))]
     Mistakes {
         /// All errors, in file order.
         mistakes: Vec<ValidationError>,

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::TsigKeyId;
+use ordain_domain::pool::{Pool, Target, joining};
 use serde_yaml_ng::{Mapping, Value};
 
 use super::pool_file::CatalogSpec;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::TsigKeyId;
-use crate::domain::pool::{Pool, Target, joining};
 
 /// The placeholder for a redacted option value.
 pub const HIDDEN: &str = "***";
@@ -110,11 +110,12 @@ fn target(target: &Target) -> Map {
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId};
+    use ordain_domain::pool::{AlsoNotify, Nameserver, NsRecord};
+    use ordain_domain::time::Timestamp;
+
     use super::super::pool_file::{self, NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
     use super::*;
-    use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId};
-    use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord};
-    use crate::domain::time::Timestamp;
 
     #[test]
     fn printed_pool_round_trips() {

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use self::tls::MdnsTlsConfig;
 use self::values::{Bytes, CookieSecret};
-use crate::config::parse::network::Network;
-use crate::config::parse::section::section;
+use crate::parse::network::Network;
+use crate::parse::section::section;
 
 section! {
     /// `[mdns]`

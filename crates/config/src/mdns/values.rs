@@ -6,11 +6,11 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::config::parse::setting::{Setting, expected};
+use crate::parse::setting::{Setting, expected};
 
 /// The key of server cookies (RFC 9018).
 #[derive(Clone, PartialEq, Eq)]
-pub struct CookieSecret(pub(crate) [u8; 16]);
+pub struct CookieSecret(pub [u8; 16]);
 
 impl fmt::Debug for CookieSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -65,7 +65,7 @@ impl Setting for Bytes {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     #[test]
     fn max_memory_takes_units() {

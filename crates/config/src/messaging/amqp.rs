@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lapin::uri::{AMQPScheme, AMQPUri};
+use ordain_domain::url::encode;
 use serde_json::Value;
 
-use crate::config::parse::broker_url;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::Setting;
-use crate::domain::url::encode;
+use crate::parse::broker_url;
+use crate::parse::section::section;
+use crate::parse::setting::Setting;
 
 const DURATIONS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
@@ -39,7 +39,7 @@ impl BrokerUrl {
     }
 
     /// The URL including the password, but without parameters.
-    pub(in crate::config) fn secret(&self) -> String {
+    pub fn secret(&self) -> String {
         self.with_password(encode(&self.0.authority.userinfo.password))
     }
 

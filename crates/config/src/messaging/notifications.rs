@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::config::BrokerUrl;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
+use crate::BrokerUrl;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 choices! {
     /// How notifications are sent.

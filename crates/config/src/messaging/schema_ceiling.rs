@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use crate::config::parse::setting::{Setting, expected};
+use crate::parse::setting::{Setting, expected};
 
 /// The highest schema version in which a message is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]

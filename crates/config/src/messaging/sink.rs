@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::sink::{Template, TemplateError};
 use serde_json::Value;
 
 use super::notifications::are_amqp_names;
-use crate::config::BrokerUrl;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, choices, expected};
-use crate::domain::ids::ZoneId;
-use crate::domain::sink::{Template, TemplateError};
+use crate::BrokerUrl;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, choices, expected};
 
 const NOVA: &str = "nova_fixed";
 const NEUTRON: &str = "neutron_floatingip";
@@ -86,7 +86,7 @@ pub struct HandlerConfig {
 }
 
 /// Reads `[sink]`, whose first key has no field.
-pub(in crate::config) fn read(s: &mut Section<'_>) -> SinkConfig {
+pub(crate) fn read(s: &mut Section<'_>) -> SinkConfig {
     let enabled: Vec<String> = s.get(
         "enabled_notification_handlers",
         Vec::new(),
@@ -214,7 +214,7 @@ impl Setting for Template {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     const ZONE: &str = "3e1f0c52-77aa-4d0b-9c11-5b2f6a9d0e84";
 

@@ -116,7 +116,7 @@ fn oslo_scheme(query: &str) -> Result<AMQPScheme, String> {
 }
 
 /// Percent-decodes a part of a URL.
-pub(crate) fn decode(text: &str) -> Result<String, String> {
+pub fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();
     decoded.map(String::from).map_err(|_| format!("a percent escape is not UTF-8; {ENCODING}"))
 }

@@ -48,7 +48,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Assignment>, (usize, &'static str)
 }
 
 /// Reads a boolean.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
+pub fn boolean(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "1" | "on" | "yes" => Some(true),
         "false" | "0" | "off" | "no" => Some(false),

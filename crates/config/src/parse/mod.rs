@@ -1,8 +1,8 @@
 //! Reading and printing configuration values.
 
-pub(crate) mod broker_url;
+pub mod broker_url;
 pub(crate) mod duration;
-pub(crate) mod ini;
+pub mod ini;
 pub(crate) mod network;
 pub(crate) mod print;
 pub(crate) mod reader;

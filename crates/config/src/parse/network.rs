@@ -27,7 +27,7 @@ impl Network {
     }
 
     /// The blocks of all IPv4 and all IPv6 addresses.
-    pub(crate) const fn everywhere() -> [Self; 2] {
+    pub const fn everywhere() -> [Self; 2] {
         [
             Self(IpNet::new_assert(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0)),
             Self(IpNet::new_assert(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0)),
@@ -40,12 +40,12 @@ impl Network {
         self.0.contains(&address.to_canonical())
     }
 
-    pub(crate) fn has_every_address(&self) -> bool {
+    pub fn has_every_address(&self) -> bool {
         self.0.prefix_len() == 0
     }
 
     /// Returns true if the block can belong to one organisation: at most an IPv4 /8, an IPv6 /32, or private.
-    pub(crate) fn is_narrow(&self) -> bool {
+    pub fn is_narrow(&self) -> bool {
         match self.0 {
             IpNet::V4(block) => block.prefix_len() >= 8,
             IpNet::V6(block) => block.prefix_len() >= 32 || block.network().is_unique_local(),

@@ -18,7 +18,7 @@
 //!
 //! # Adding a configuration key
 //!
-//! Add one row to the section's `section!` in `src/config/`. This one, in `central/searches.rs`, would declare
+//! Add one row to the section's `section!` in `crates/config/src/`. This one, in `central/searches.rs`, would declare
 //! `[central.searches] max_rows`:
 //!
 //! ```text
@@ -77,8 +77,8 @@ macro_rules! section {
         }
 
         impl $name {
-            pub(in crate::config) fn read(
-                s: &mut $crate::config::parse::reader::Section<'_>,
+            pub fn read(
+                s: &mut $crate::parse::reader::Section<'_>,
                 $($parameter: $parameter_type,)?
             ) -> Self {
                 $(
@@ -93,7 +93,7 @@ macro_rules! section {
 
         $(impl $default for $name {
             fn default() -> Self {
-                $crate::config::parse::reader::defaults(Self::read)
+                $crate::parse::reader::defaults(Self::read)
             }
         })?
     };
@@ -104,8 +104,8 @@ pub(crate) use section;
 mod tests {
     use serde_json::json;
 
-    use crate::config::parse::print;
-    use crate::config::parse::reader::read_tree;
+    use crate::parse::print;
+    use crate::parse::reader::read_tree;
 
     section! {
         #[derive(Debug, PartialEq)]

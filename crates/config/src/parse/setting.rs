@@ -9,16 +9,16 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ordain_domain::dns::hostname::parse_domain;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{PoolId, ProjectId, TsigKeyId, ZoneId};
 use serde_json::Value;
 
 use super::duration;
-use crate::domain::dns::hostname::parse_domain;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, ProjectId, TsigKeyId, ZoneId};
 
 /// A type that can be used as a configuration value.
-pub(crate) trait Setting: Sized {
+pub trait Setting: Sized {
     /// Parses the value.
     ///
     /// # Errors
@@ -240,7 +240,7 @@ macro_rules! choices {
             }
         }
 
-        impl $crate::config::parse::setting::Setting for $name {
+        impl $crate::parse::setting::Setting for $name {
             fn read(value: &serde_json::Value) -> Result<Self, String> {
                 let known = Self::ALL.iter().map(|choice| format!("\"{}\"", choice.word())).collect::<Vec<_>>();
                 match value.as_str() {
@@ -248,7 +248,7 @@ macro_rules! choices {
                     $($(Some($later) => {
                         Err(format!("\"{}\" is not supported yet; known: {}", $later, known.join(", ")))
                     })*)?
-                    _ => Err($crate::config::parse::setting::expected(&format!("one of {}", known.join(", ")), value)),
+                    _ => Err($crate::parse::setting::expected(&format!("one of {}", known.join(", ")), value)),
                 }
             }
 

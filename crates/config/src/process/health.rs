@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use crate::config::parse::section::section;
+use crate::parse::section::section;
 
 section! {
     /// `[health]`

@@ -9,11 +9,11 @@ pub(super) mod telemetry;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::AmqpConfig;
-use crate::config::SchemaCeiling;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
+use crate::AmqpConfig;
+use crate::SchemaCeiling;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 section! {
     /// `[node]`

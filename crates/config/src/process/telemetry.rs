@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use hyper::Uri;
 
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
 
 section! {
     /// `[metrics]`

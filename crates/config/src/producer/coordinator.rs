@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::Value;
 
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, choices};
-use crate::domain::dns::host_port::HostPort;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, choices};
 
 /// Minimum length of the shared secret, in bytes.
 const MIN_SECRET_LEN: usize = 16;
@@ -163,7 +163,7 @@ impl RaftConfig {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     fn errors(coordinator: &serde_json::Value) -> Vec<String> {
         let errors = Settings::from_tree(json!({ "coordinator": coordinator })).err().unwrap_or_default();

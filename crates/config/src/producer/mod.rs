@@ -8,9 +8,9 @@ pub(super) mod coordinator;
 use std::time::Duration;
 
 use self::audit::AuditConfig;
-use crate::config::parse::reader::Section;
-use crate::config::parse::section::section;
-use crate::config::parse::setting::choices;
+use crate::parse::reader::Section;
+use crate::parse::section::section;
+use crate::parse::setting::choices;
 
 const DAY: Duration = Duration::from_secs(86_400);
 const HOUR: Duration = Duration::from_secs(3600);

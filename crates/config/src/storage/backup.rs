@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::parse::section::section;
+use crate::parse::section::section;
 
 section! {
     /// `[backup]`.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::config::parse::section::section;
-use crate::config::parse::setting::{Setting, expected};
+use crate::parse::section::section;
+use crate::parse::setting::{Setting, expected};
 
 /// The location of the database.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
 
-use crate::config::parse::section::section;
-use crate::config::parse::setting::Setting;
+use crate::parse::section::section;
+use crate::parse::setting::Setting;
 
 /// Key length in bytes.
 const KEY_LENGTH: usize = 32;
@@ -68,7 +68,7 @@ impl Setting for SecretKey {
 mod tests {
     use serde_json::json;
 
-    use crate::config::Settings;
+    use crate::Settings;
 
     #[test]
     fn keys_are_validated_and_redacted() {

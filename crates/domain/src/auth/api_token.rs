@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::Identity;
 use super::restrictions;
-use crate::domain::ids::{ProjectId, StaticTokenId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::update::key::Grant;
+use crate::ids::{ProjectId, StaticTokenId, ZoneId};
+use crate::time::Timestamp;
+use crate::zone::update::key::Grant;
 
 /// Begins the user of an API token. Its name follows in logs and the history, and its id in policy rules.
-pub(crate) const USER_PREFIX: &str = "token:";
+pub const USER_PREFIX: &str = "token:";
 
 /// A token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ApiToken {
+pub struct ApiToken {
     pub id: StaticTokenId,
     /// A sign-in token stands for a person. It has no restrictions, always expires, and is purged afterwards.
     pub is_sign_in: bool,
@@ -38,7 +38,7 @@ pub(crate) struct ApiToken {
 
 /// Lets a token read one zone, and change those of its recordsets that the grant covers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TokenRule {
+pub struct TokenRule {
     pub zone_id: ZoneId,
     /// An empty list of types covers nothing, which leaves read access.
     pub grant: Grant,
@@ -46,7 +46,7 @@ pub(crate) struct TokenRule {
 
 /// Token list filters. Strings must match the whole value; `*` is a wildcard.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TokenFilter {
+pub struct TokenFilter {
     /// Lists sign-in tokens instead of the others.
     pub is_sign_in: bool,
     pub name: Option<String>,
@@ -55,7 +55,7 @@ pub(crate) struct TokenFilter {
 
 impl ApiToken {
     /// The identity of a caller that presents this token.
-    pub(crate) fn identity(&self) -> Identity {
+    pub fn identity(&self) -> Identity {
         let (mut user, mut roles) = (self.name.clone(), self.roles.clone());
         if !self.is_sign_in {
             user = format!("{USER_PREFIX}{user}");

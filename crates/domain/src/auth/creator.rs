@@ -10,7 +10,7 @@ const MAX_NAME_CHARS: usize = 255;
 
 /// The creator of an update key. Nothing is known of one that an earlier release made.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Creator {
+pub struct Creator {
     /// The caller's user id, which is `token:NAME` for a token that was made through the API.
     pub id: Option<String>,
     /// The name of that user, or of the user who made that token.
@@ -20,7 +20,7 @@ pub(crate) struct Creator {
 }
 
 /// The form in which a name from an identity provider is stored, or `None` if nothing is left of it.
-pub(crate) fn readable_name(given: &str) -> Option<String> {
+pub fn readable_name(given: &str) -> Option<String> {
     let name: String = given.chars().filter(|c| !c.is_control()).take(MAX_NAME_CHARS).collect();
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::access_rule::AccessRule;
 use super::identity::Identity;
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// A successfully validated token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,14 +93,14 @@ impl Revocation {
             && same(&self.audit_id, token.audit_ids.first().map(String::as_str))
             && same(&self.audit_chain_id, token.audit_ids.last().map(String::as_str))
             && same(&self.user, token.identity.user.as_deref())
-            && same(&self.project, token.identity.project.as_ref().map(crate::domain::ids::ProjectId::as_str))
+            && same(&self.project, token.identity.project.as_ref().map(crate::ids::ProjectId::as_str))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::ProjectId;
+    use crate::ids::ProjectId;
 
     #[test]
     fn revocation_matches_set_fields_and_older_tokens() {

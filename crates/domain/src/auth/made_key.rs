@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::suggestion::printable;
+use crate::ids::{ProjectId, ZoneId};
+use crate::suggestion::printable;
 
 /// A key that was made with a token, or an update key that has got its secret from such a key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,15 +1,15 @@
 //! Identities, credentials and policy rules.
 
 pub mod access_rule;
-pub(crate) mod api_token;
-pub(crate) mod creator;
+pub mod api_token;
+pub mod creator;
 pub mod credentials;
 pub mod identity;
 pub mod made_key;
-pub(crate) mod oidc;
+pub mod oidc;
 pub mod policy;
 pub mod renewal;
-pub(crate) mod restrictions;
+pub mod restrictions;
 pub mod roles;
 pub mod static_token;
-pub(crate) mod token_expiry;
+pub mod token_expiry;

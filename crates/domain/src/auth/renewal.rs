@@ -10,10 +10,10 @@ use super::api_token::{ApiToken, TokenRule};
 use super::roles;
 use super::static_token::StaticToken;
 use super::token_expiry::is_renewable;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::Candidate;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::update::key::Grant;
+use crate::dns::name::Name;
+use crate::dns::name_pattern::Candidate;
+use crate::time::Timestamp;
+use crate::zone::update::key::Grant;
 
 /// The refusal of a renewal that allows more than the old token. It holds what was asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -55,7 +55,7 @@ pub fn of_static(
     })
 }
 
-pub(crate) fn lifetime(created_at: Timestamp, expires_at: Option<Timestamp>) -> Option<Duration> {
+pub fn lifetime(created_at: Timestamp, expires_at: Option<Timestamp>) -> Option<Duration> {
     expires_at.map(|end| end.since(created_at))
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn lifetime(created_at: Timestamp, expires_at: Option<Timestamp>) -> 
 ///
 /// # Errors
 /// If its own roles, rules or networks allow more.
-pub(crate) fn of_api(old: &ApiToken, new: ApiToken) -> Result<ApiToken, Widening> {
+pub fn of_api(old: &ApiToken, new: ApiToken) -> Result<ApiToken, Widening> {
     let rules = new.rules.or_else(|| old.rules.clone());
     let networks = new.networks.or_else(|| old.networks.clone());
     if !roles::are_within(&new.roles, &old.roles) {

@@ -27,11 +27,11 @@ use std::collections::HashMap;
 use super::api_token::{ApiToken, TokenRule, USER_PREFIX};
 use super::identity::Identity;
 use super::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::Candidate;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{StaticTokenId, ZoneId};
-use crate::domain::zone::update::key::{Grant, Patterns};
+use crate::dns::name::Name;
+use crate::dns::name_pattern::Candidate;
+use crate::dns::record_type::RecordType;
+use crate::ids::{StaticTokenId, ZoneId};
+use crate::zone::update::key::{Grant, Patterns};
 
 /// Begins each entry.
 const MARK: char = '\u{1f}';
@@ -52,7 +52,7 @@ const WITHIN_RULES: &[Rule] = &[
 ];
 
 /// Why a token with rules is refused an operation.
-pub(crate) const BEYOND_RULES: &str =
+pub const BEYOND_RULES: &str =
     "A token with rules can only read the zones that they name and change matching recordsets";
 
 /// The entries for a token that was made through the API.
@@ -69,30 +69,30 @@ pub(super) fn entries(token: &ApiToken) -> Vec<String> {
 
 impl Identity {
     /// The caller's roles, without the entries for its restrictions.
-    pub(crate) fn role_names(&self) -> Vec<String> {
+    pub fn role_names(&self) -> Vec<String> {
         self.roles.iter().filter(|role| !role.starts_with(MARK)).cloned().collect()
     }
 
     /// Whether the caller's token was made through the API.
-    pub(crate) fn is_restricted(&self) -> bool {
+    pub fn is_restricted(&self) -> bool {
         self.entries("").next().is_some()
     }
 
     /// The id of the caller's token, if it was made through the API.
-    pub(crate) fn token_id(&self) -> Option<&str> {
+    pub fn token_id(&self) -> Option<&str> {
         self.entries("token ").next()
     }
 
     /// This caller as the creator of a key, which is to end with the token `id`. Use it for no other request, because
     /// the caller then counts as restricted.
-    pub(crate) fn presenting(&self, id: StaticTokenId) -> Self {
+    pub fn presenting(&self, id: StaticTokenId) -> Self {
         let mut caller = self.clone();
         caller.roles.push(format!("{MARK}presented {id}"));
         caller
     }
 
     /// The id of the token with which the caller creates a key, if that is one of Ordain's own.
-    pub(crate) fn presented_token(&self) -> Option<&str> {
+    pub fn presented_token(&self) -> Option<&str> {
         self.token_id().or_else(|| self.entries("presented ").next())
     }
 
@@ -105,16 +105,16 @@ impl Identity {
     }
 
     /// The CIDR blocks that the caller's token may be used from. Empty if there is no such restriction.
-    pub(crate) fn networks(&self) -> impl Iterator<Item = &str> {
+    pub fn networks(&self) -> impl Iterator<Item = &str> {
         self.entries("network ")
     }
 
-    pub(crate) fn has_rules(&self) -> bool {
+    pub fn has_rules(&self) -> bool {
         self.entries("rule").next().is_some()
     }
 
     /// The rules of the caller's token, or `None` if it has none.
-    pub(crate) fn rules(&self) -> Option<Vec<TokenRule>> {
+    pub fn rules(&self) -> Option<Vec<TokenRule>> {
         let rule = |(zone, grant): (&str, &str)| {
             Some(TokenRule { zone_id: zone.parse().ok()?, grant: serde_json::from_str(grant).ok()? })
         };
@@ -122,7 +122,7 @@ impl Identity {
     }
 
     /// The distinct zones that the caller's rules name, or `None` if it has no rules.
-    pub(crate) fn rule_zones(&self) -> Option<Vec<ZoneId>> {
+    pub fn rule_zones(&self) -> Option<Vec<ZoneId>> {
         self.has_rules().then(|| {
             let mut zones: Vec<ZoneId> =
                 self.rule_texts().filter_map(|(zone, _)| zone.parse().ok()).collect();
@@ -133,19 +133,19 @@ impl Identity {
     }
 
     /// False if the caller has rules and none names the zone.
-    pub(crate) fn rules_allow_reading(&self, zone: ZoneId) -> bool {
+    pub fn rules_allow_reading(&self, zone: ZoneId) -> bool {
         !self.has_rules() || self.grant_texts(zone).next().is_some()
     }
 
     /// What the caller may change in a zone, as far as its rules decide.
-    pub(crate) fn write_access(&self, zone: ZoneId) -> WriteAccess {
+    pub fn write_access(&self, zone: ZoneId) -> WriteAccess {
         let read = |text| serde_json::from_str::<Grant>(text).ok().map(|grant| (grant.patterns(), grant));
         let grants = self.has_rules().then(|| self.grant_texts(zone).filter_map(read).collect());
         WriteAccess { grants, decided: HashMap::new() }
     }
 
     /// Why the caller is denied what a policy rule governs, whatever the policy says.
-    pub(crate) fn restriction_on(&self, rule: Rule) -> Option<&'static str> {
+    pub fn restriction_on(&self, rule: Rule) -> Option<&'static str> {
         let is_bounded = || self.entries("expires").chain(self.networks()).next().is_some();
         match rule {
             _ if !self.is_restricted() => None,
@@ -177,7 +177,7 @@ impl Identity {
 
 /// What a caller's rules let it change in one zone.
 #[derive(Debug)]
-pub(crate) struct WriteAccess {
+pub struct WriteAccess {
     /// `None` for a caller without rules.
     grants: Option<Vec<(Patterns, Grant)>>,
     decided: HashMap<(Name, RecordType), bool>,
@@ -185,7 +185,7 @@ pub(crate) struct WriteAccess {
 
 impl WriteAccess {
     /// Whether one rule covers both the name and the type.
-    pub(crate) fn covers(&self, name: &Name, kind: RecordType) -> bool {
+    pub fn covers(&self, name: &Name, kind: RecordType) -> bool {
         let Some(grants) = &self.grants else { return true };
         self.decided.get(&(name.clone(), kind)).copied().unwrap_or_else(|| {
             let name = Candidate::of(name);
@@ -194,18 +194,18 @@ impl WriteAccess {
     }
 
     /// Matches a recordset now, so that [`Self::covers`] need not.
-    pub(crate) fn decide(&mut self, name: &Name, kind: RecordType) {
+    pub fn decide(&mut self, name: &Name, kind: RecordType) {
         self.decided.insert((name.clone(), kind), self.covers(name, kind));
     }
 
     /// The length of all patterns, with which the cost of matching one name grows.
-    pub(crate) fn pattern_bytes(&self) -> usize {
+    pub fn pattern_bytes(&self) -> usize {
         let grants = self.grants.iter().flatten();
         grants.flat_map(|(_, grant)| grant.names.iter().flatten()).map(String::len).sum()
     }
 
     /// False if the rules give read access at most.
-    pub(crate) fn covers_anything(&self) -> bool {
+    pub fn covers_anything(&self) -> bool {
         let writes = |grant: &Grant| grant.types.as_ref().is_none_or(|types| !types.is_empty());
         self.grants.as_ref().is_none_or(|grants| grants.iter().any(|(_, grant)| writes(grant)))
     }
@@ -214,8 +214,8 @@ impl WriteAccess {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::ProjectId;
-    use crate::domain::time::Timestamp;
+    use crate::ids::ProjectId;
+    use crate::time::Timestamp;
 
     fn token(rules: Option<Vec<TokenRule>>) -> ApiToken {
         ApiToken {

@@ -22,7 +22,7 @@ pub fn with_implied(roles: &[String]) -> Vec<String> {
 ///
 /// # Errors
 /// Returns a wanted role that the creator lacks.
-pub(crate) fn delegated<'w>(held: &[String], wanted: Option<&'w [String]>) -> Result<Vec<String>, &'w str> {
+pub fn delegated<'w>(held: &[String], wanted: Option<&'w [String]>) -> Result<Vec<String>, &'w str> {
     let mut held = with_implied(held);
     let Some(wanted) = wanted else {
         held.retain(|role| !role.eq_ignore_ascii_case("admin"));

@@ -11,8 +11,8 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::time::Timestamp;
+use crate::ids::{ProjectId, StaticTokenId};
+use crate::time::Timestamp;
 
 /// Makes leaked tokens easy to recognize.
 const PREFIX: &str = "ordain_";
@@ -49,12 +49,12 @@ impl SecretToken {
     }
 
     /// Like [`Self::of`], for a token that is made through the API or by signing in.
-    pub(crate) fn for_api(random: [u8; 32]) -> Self {
+    pub fn for_api(random: [u8; 32]) -> Self {
         Self(format!("{API_PREFIX}{}", URL_SAFE_NO_PAD.encode(random)))
     }
 
     /// Whether `token` has the form of [`Self::for_api`]. A static token can begin alike by chance, but is shorter.
-    pub(crate) fn is_for_api(token: &str) -> bool {
+    pub fn is_for_api(token: &str) -> bool {
         token.strip_prefix(API_PREFIX).is_some_and(|rest| rest.len() >= ENCODED_LENGTH)
     }
 

@@ -9,19 +9,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::printable;
-use crate::domain::time::Timestamp;
+use crate::ids::{ProjectId, StaticTokenId};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::suggestion::printable;
+use crate::time::Timestamp;
 
 const DAY: u64 = 86_400;
 /// A token for a week or less is meant to end. The half day is a margin, because the client's clock sets the expiry.
-pub(crate) const MAX_SHORT_LIFETIME: Duration = Duration::from_secs(7 * DAY + DAY / 2);
+pub const MAX_SHORT_LIFETIME: Duration = Duration::from_secs(7 * DAY + DAY / 2);
 /// A token is reported at most this long before its expiry.
-pub(crate) const REPORTED_BEFORE: Duration = Duration::from_secs(14 * DAY);
+pub const REPORTED_BEFORE: Duration = Duration::from_secs(14 * DAY);
 /// A token is reported for this long after its expiry.
-pub(crate) const REPORTED_AFTER: Duration = Duration::from_secs(7 * DAY);
+pub const REPORTED_AFTER: Duration = Duration::from_secs(7 * DAY);
 /// An earlier use before the expiry does not count. A certificate client uses its token only every 60 days.
 const MAX_IDLE: Duration = Duration::from_secs(90 * DAY);
 /// The time after a renewal in which a client may still use the old token.
@@ -36,18 +36,18 @@ const STATIC_FIX: &str = "repeat the `ordain token create` that made it, with th
 
 /// A token near its expiry.
 #[derive(Debug)]
-pub(crate) struct EndingToken {
-    pub(crate) id: StaticTokenId,
-    pub(crate) name: String,
-    pub(crate) project: Option<ProjectId>,
-    pub(crate) created_at: Timestamp,
-    pub(crate) expires_at: Timestamp,
-    pub(crate) usage: Usage,
+pub struct EndingToken {
+    pub id: StaticTokenId,
+    pub name: String,
+    pub project: Option<ProjectId>,
+    pub created_at: Timestamp,
+    pub expires_at: Timestamp,
+    pub usage: Usage,
 }
 
 /// What is known of a token's use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Usage {
+pub enum Usage {
     /// The use of a static token is not recorded, so it counts as in use.
     Static,
     Recorded {
@@ -88,7 +88,7 @@ impl EndingToken {
 
 /// Reports the tokens whose clients are about to be refused, or have just been. Tokens of one kind and state make one
 /// entry, whose example is the first of them.
-pub(crate) fn findings(tokens: &[EndingToken], now: Timestamp) -> Vec<Finding> {
+pub fn findings(tokens: &[EndingToken], now: Timestamp) -> Vec<Finding> {
     let mut groups = BTreeMap::new();
     for token in tokens.iter().filter(|token| token.is_reported(now)) {
         let state = if token.expires_at <= now { "have expired" } else { "expire soon" };
@@ -106,7 +106,7 @@ pub(crate) fn findings(tokens: &[EndingToken], now: Timestamp) -> Vec<Finding> {
 
 /// Whether a new token may take the name of one with these times: in the last third of its lifetime, and afterwards.
 /// Before that, a second token of the name is more probably a mistake.
-pub(crate) fn is_renewable(created_at: Timestamp, expires_at: Option<Timestamp>, now: Timestamp) -> bool {
+pub fn is_renewable(created_at: Timestamp, expires_at: Option<Timestamp>, now: Timestamp) -> bool {
     expires_at.is_some_and(|end| now >= end.minus(renewal_period(created_at, end)))
 }
 

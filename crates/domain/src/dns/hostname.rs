@@ -251,7 +251,7 @@ fn check_lengths(text: &str, field: &str) -> Result<(), HostnameError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::dns::rdata::Soa;
+    use crate::dns::rdata::Soa;
 
     fn long_name(characters: usize) -> String {
         let mut text = "a2345678.".repeat(characters / 9);

@@ -4,7 +4,7 @@ pub mod host_port;
 pub mod hostname;
 pub mod idna;
 pub mod name;
-pub(crate) mod name_pattern;
+pub mod name_pattern;
 pub mod rdata;
 pub mod record_type;
 pub mod serial;

@@ -3,7 +3,7 @@
 use super::name::Name;
 
 /// Splits a pattern at each `*` that is not escaped. Other escapes are part of the name.
-pub(crate) fn split_at_wildcards(pattern: &str) -> Vec<String> {
+pub fn split_at_wildcards(pattern: &str) -> Vec<String> {
     let (mut literals, mut current, mut chars) = (Vec::new(), String::new(), pattern.chars());
     while let Some(c) = chars.next() {
         match c {
@@ -54,7 +54,7 @@ impl Pattern {
 }
 
 /// False if the end of the pattern rules out every name of the zone.
-pub(crate) fn may_match_in(pattern: &str, zone: &Name) -> bool {
+pub fn may_match_in(pattern: &str, zone: &Name) -> bool {
     let literals = split_at_wildcards(&comparable(pattern));
     let (apex, end) = (comparable(zone.as_str()), literals.last().map_or("", String::as_str));
     let below = if zone.is_root() { apex.clone() } else { format!(".{apex}") };

@@ -104,9 +104,9 @@ pub(crate) const MNEMONICS: &[(u16, &str)] = &[
 ];
 
 impl RecordType {
-    /// Not a type of DNS: see [`crate::domain::zone::alias`]. Its number is an unassigned one among the meta types,
+    /// Not a type of DNS: see [`crate::zone::alias`]. Its number is an unassigned one among the meta types,
     /// which no zone or dynamic update can hold. A private number such as PowerDNS's 65401 may be in use as data.
-    pub(crate) const ALIAS: Self = Self::Other(240);
+    pub const ALIAS: Self = Self::Other(240);
     pub const DHCID: Self = Self::Other(49);
     pub const DNAME: Self = Self::Other(39);
     pub const DS: Self = Self::Other(43);

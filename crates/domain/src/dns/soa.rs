@@ -6,8 +6,8 @@
 use super::name::Name;
 use super::rdata::Soa;
 use super::serial::Serial;
-use crate::domain::pool::{Pool, catalog};
-use crate::domain::zone::{SoaTimers, Zone};
+use crate::pool::{Pool, catalog};
+use crate::zone::{SoaTimers, Zone};
 
 /// The zone's `email` for an SOA record. A mailbox that is not an email address, such as `root.`, stays a domain name;
 /// its final dot distinguishes it.
@@ -28,7 +28,7 @@ pub fn text(mname: &Name, email: &str, serial: Serial, timers: SoaTimers) -> Str
 }
 
 /// Formats the SOA record of a catalog zone.
-pub(crate) fn catalog_text(zone: &Zone) -> String {
+pub fn catalog_text(zone: &Zone) -> String {
     let mname = Name::parse(catalog::NAME_SERVER).unwrap_or_else(|_| Name::root());
     text(&mname, &zone.email, zone.serial, zone.timers)
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use data_encoding::{BASE32_DNSSEC, HEXUPPER};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 const HASH_LABEL_LENGTH: u8 = 32;
 const MAX_NAME_OCTETS: usize = 255;
@@ -20,7 +20,7 @@ pub(crate) fn name_wire(name: &Name) -> Vec<u8> {
 
 /// A text that sorts as `name` does in canonical order among the names of the zone `apex`. The apex has the empty
 /// text, and a name's text is a prefix of exactly those of the names below it.
-pub(crate) fn position(name: &Name, apex: &Name) -> String {
+pub fn position(name: &Name, apex: &Name) -> String {
     let wire = name_wire(name);
     let (mut rest, mut labels) = (wire.as_slice(), Vec::new());
     for _ in apex.label_count()..name.label_count() {
@@ -44,12 +44,12 @@ pub(crate) fn position(name: &Name, apex: &Name) -> String {
 }
 
 /// True if the zone's name leaves room for a hashed label.
-pub(crate) fn fits_nsec3(apex: &Name) -> bool {
+pub fn fits_nsec3(apex: &Name) -> bool {
     apex.to_wire().len() + usize::from(HASH_LABEL_LENGTH) < MAX_NAME_OCTETS
 }
 
 /// The owner of the NSEC3 record for `name`. `None` unless [`fits_nsec3`].
-pub(crate) fn hashed_owner(name: &Name, apex: &Name) -> Option<Name> {
+pub fn hashed_owner(name: &Name, apex: &Name) -> Option<Name> {
     owner_of_hash(digest(&SHA1_FOR_LEGACY_USE_ONLY, &name_wire(name)).as_ref(), apex)
 }
 

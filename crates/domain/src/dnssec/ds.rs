@@ -4,9 +4,9 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA384, digest};
 
 use super::canonical::name_wire;
 use super::key_file::read_public;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
 
 /// True if `ds`, the data of a DS record of `zone`, names `dnskey`, which is a DNSKEY record or its data. False if
 /// either is malformed, or if validators do not know the digest type.
@@ -22,7 +22,7 @@ pub fn ds_names_key(zone: &Name, ds: &str, dnskey: &str) -> bool {
 
 /// Those of a zone's DS records that validators use. They skip unsupported algorithms and digest types (RFC 6840,
 /// section 5.2), and SHA-1 beside a stronger digest (RFC 4509, section 3). If none is left, the zone counts as unsigned.
-pub(crate) fn usable_ds<'a>(records: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
+pub fn usable_ds<'a>(records: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
     const SHA1: u8 = 1;
     let mut weak = Vec::new();
     let mut strong = Vec::new();

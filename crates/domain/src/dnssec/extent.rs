@@ -1,13 +1,13 @@
 //! Decides whether a change is signed by itself, or with the whole zone.
 
 use super::Denial;
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// A change that touches fewer names than this, as [`is_whole`] counts them, is signed by itself.
 const MIN_NAMES: u64 = 5000;
 
 /// The number of changes from which the whole zone is always signed, so that no more need to be read.
-pub(crate) fn max_changes(recordsets: u64) -> u64 {
+pub fn max_changes(recordsets: u64) -> u64 {
     MIN_NAMES.max(recordsets / 4)
 }
 
@@ -15,7 +15,7 @@ pub(crate) fn max_changes(recordsets: u64) -> u64 {
 ///
 /// With NSEC3, each ancestor of a changed name has a record too, so a name counts once for each label below the apex.
 /// `changed` may end after [`max_changes`] names, because that many always give true.
-pub(crate) fn is_whole(changed: &[Name], apex: &Name, recordsets: u64, denial: Denial) -> bool {
+pub fn is_whole(changed: &[Name], apex: &Name, recordsets: u64, denial: Denial) -> bool {
     let changes = changed.len() as u64;
     let names = match denial {
         Denial::Nsec => changes,

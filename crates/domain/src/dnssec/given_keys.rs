@@ -15,26 +15,26 @@ use super::key_file::{is_too_small, read_private, read_time};
 use super::move_in::{KeyFiles, MAX_KEYS, read_record};
 use super::start::ImportedKeys;
 use super::{Algorithm, Role, Scheme, pem};
-use crate::domain::dns::name::Name;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::time::Timestamp;
 
 /// The limit of given keys, including those that are left out.
 pub(super) const MAX_GIVEN: usize = 32;
 
 /// What is known of the zone that the keys are for.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Known<'a> {
+pub struct Known<'a> {
     /// The owners of the keys are checked if it is known.
-    pub(crate) apex: Option<&'a Name>,
+    pub apex: Option<&'a Name>,
     /// The DNSKEY records of its file.
-    pub(crate) published: &'a [Dnskey],
+    pub published: &'a [Dnskey],
     /// The tags of the keys that have signed its file.
-    pub(crate) signers: &'a [u16],
-    pub(crate) now: Timestamp,
+    pub signers: &'a [u16],
+    pub now: Timestamp,
 }
 
 impl<'a> Known<'a> {
-    pub(crate) const fn without_file(apex: Option<&'a Name>, now: Timestamp) -> Self {
+    pub const fn without_file(apex: Option<&'a Name>, now: Timestamp) -> Self {
         Self { apex, published: &[], signers: &[], now }
     }
 }

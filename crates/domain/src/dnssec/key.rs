@@ -14,8 +14,8 @@ use uuid::Uuid;
 use super::canonical::{name_wire, push_hex};
 use super::pair::Pair;
 use super::{Algorithm, Role};
-use crate::domain::dns::name::Name;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::time::Timestamp;
 
 pub(super) const ZONE_KEY_FLAG: u16 = 256;
 pub(super) const PROTOCOL: u8 = 3;
@@ -23,7 +23,7 @@ const SHA256_DIGEST: u8 = 2;
 
 /// Why a zone cannot be signed. Its owner may read the text.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub(crate) enum SigningError {
+pub enum SigningError {
     #[error("the system's random number generator failed")]
     Random,
     #[error("the private key with tag {0} cannot be read; the operator must check [secrets] keys")]
@@ -38,21 +38,21 @@ pub(crate) enum SigningError {
 
 /// The data of a DNSKEY record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Dnskey {
+pub struct Dnskey {
     pub(super) flags: u16,
-    pub(crate) algorithm: u8,
+    pub algorithm: u8,
     /// The public key, in base64.
     pub(super) public: String,
 }
 
 impl Dnskey {
-    pub(crate) fn wire(&self) -> Vec<u8> {
+    pub fn wire(&self) -> Vec<u8> {
         let public = BASE64.decode(&self.public).unwrap_or_default();
         [&self.flags.to_be_bytes()[..], &[PROTOCOL, self.algorithm], &public].concat()
     }
 
     /// RFC 4034, appendix B.
-    pub(crate) fn tag(&self) -> u16 {
+    pub fn tag(&self) -> u16 {
         let word = |(at, octet): (usize, u8)| u32::from(octet) << if at % 2 == 0 { 8 } else { 0 };
         let sum: u32 = self.wire().into_iter().enumerate().map(word).sum();
         (sum + (sum >> 16)) as u16
@@ -67,13 +67,13 @@ impl fmt::Display for Dnskey {
 
 /// The public half of a key pair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Key {
-    pub(crate) id: Uuid,
-    pub(crate) role: Role,
-    pub(crate) algorithm: Algorithm,
+pub struct Key {
+    pub id: Uuid,
+    pub role: Role,
+    pub algorithm: Algorithm,
     /// The public key field of the DNSKEY record, in base64.
     public: String,
-    pub(crate) created_at: Timestamp,
+    pub created_at: Timestamp,
     /// The flags of an imported key, which need not match its role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     flags: Option<u16>,
@@ -81,7 +81,7 @@ pub(crate) struct Key {
 
 /// A private key, in one of the forms that [`Pair::read`] takes.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Secret(pub(crate) String);
+pub struct Secret(pub String);
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -91,7 +91,7 @@ impl fmt::Debug for Secret {
 
 impl Key {
     /// Generates a key pair whose tag is not in `taken`.
-    pub(crate) fn generate(
+    pub fn generate(
         role: Role,
         algorithm: Algorithm,
         taken: &[u16],
@@ -117,31 +117,31 @@ impl Key {
         self.flags.is_some()
     }
 
-    pub(crate) fn record(&self) -> Dnskey {
+    pub fn record(&self) -> Dnskey {
         let flags = self.flags.unwrap_or(ZONE_KEY_FLAG + u16::from(self.role.signs_keys()));
         Dnskey { flags, algorithm: self.algorithm.number(), public: self.public.clone() }
     }
 
     /// The data of its DNSKEY record.
-    pub(crate) fn dnskey(&self) -> Vec<u8> {
+    pub fn dnskey(&self) -> Vec<u8> {
         self.record().wire()
     }
 
-    pub(crate) fn dnskey_text(&self) -> String {
+    pub fn dnskey_text(&self) -> String {
         self.record().to_string()
     }
 
-    pub(crate) fn tag(&self) -> u16 {
+    pub fn tag(&self) -> u16 {
         self.record().tag()
     }
 
     /// The data of its DS record, with SHA-256.
-    pub(crate) fn ds(&self, apex: &Name) -> Vec<u8> {
+    pub fn ds(&self, apex: &Name) -> Vec<u8> {
         let digest = digest(&SHA256, &[name_wire(apex), self.dnskey()].concat());
         [&self.tag().to_be_bytes()[..], &[self.algorithm.number(), SHA256_DIGEST], digest.as_ref()].concat()
     }
 
-    pub(crate) fn ds_text(&self, apex: &Name) -> String {
+    pub fn ds_text(&self, apex: &Name) -> String {
         let mut text = format!("{} {} {SHA256_DIGEST} ", self.tag(), self.algorithm.number());
         push_hex(&mut text, self.ds(apex).get(4..).unwrap_or_default());
         text
@@ -155,7 +155,7 @@ impl Key {
 }
 
 /// A key that is ready to sign.
-pub(crate) struct SigningKey {
+pub struct SigningKey {
     pub(super) id: Uuid,
     pub(super) role: Role,
     pub(super) algorithm: Algorithm,
@@ -171,7 +171,7 @@ impl fmt::Debug for SigningKey {
 
 impl SigningKey {
     /// Fails if the secret is missing or belongs to another key.
-    pub(crate) fn new(key: &Key, secret: Option<&Secret>) -> Result<Self, SigningError> {
+    pub fn new(key: &Key, secret: Option<&Secret>) -> Result<Self, SigningError> {
         let public = BASE64.decode(&key.public).unwrap_or_default();
         let pair = secret.and_then(|secret| Pair::read(key.algorithm, secret, &public));
         let pair = pair.ok_or_else(|| SigningError::UnreadableKey(key.tag()))?;

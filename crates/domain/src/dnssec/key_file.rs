@@ -10,8 +10,8 @@ use jiff::tz::TimeZone;
 use super::key::{Dnskey, PROTOCOL, Secret, ZONE_KEY_FLAG};
 use super::pair::{Pair, rsa_public, secret_of};
 use super::{Algorithm, pem};
-use crate::domain::dns::name::Name;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::time::Timestamp;
 
 /// An RSA key of 4096 bits with the longest exponent has 1027 octets.
 const MAX_PUBLIC_OCTETS: usize = 1100;

@@ -26,15 +26,15 @@ use super::key::{Dnskey, Key, Secret, SigningError};
 use super::schedule::CLOCK_TOLERANCE;
 use super::start::{ImportedKeys, Start};
 use super::{Options, Role};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
+use crate::dns::name::Name;
+use crate::ids::ZoneId;
+use crate::time::Timestamp;
+use crate::zone::generation::Generation;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Phase {
+pub enum Phase {
     /// The zone is signed, but caches may hold its unsigned version.
     Introduce,
     Stable,
@@ -56,7 +56,7 @@ pub(crate) enum Phase {
 
 /// A key's part in the current rollover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Cohort {
+pub enum Cohort {
     Current,
     Incoming,
     Outgoing,
@@ -64,7 +64,7 @@ pub(crate) enum Cohort {
 
 /// What must happen next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Wait {
+pub enum Wait {
     Nothing,
     /// All name servers of `zone` must serve `generation`. It is this zone, or its parent if that is hosted here.
     Servers {
@@ -78,62 +78,59 @@ pub(crate) enum Wait {
 
 /// The operator's settings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Policy {
-    pub(crate) zsk_lifetime: Option<Duration>,
+pub struct Policy {
+    pub zsk_lifetime: Option<Duration>,
     /// Also of combined keys.
-    pub(crate) ksk_lifetime: Option<Duration>,
+    pub ksk_lifetime: Option<Duration>,
     /// Assumed if the TTL of the DS set was never seen.
-    pub(crate) parent_ds_ttl: Duration,
+    pub parent_ds_ttl: Duration,
     /// Added to every wait for caches.
-    pub(crate) margin: Duration,
+    pub margin: Duration,
 }
 
 /// The circumstances of a step.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
-    pub(crate) now: Timestamp,
-    pub(crate) zone: ZoneId,
+pub struct Moment {
+    pub now: Timestamp,
+    pub zone: ZoneId,
     /// The generation that will publish the step.
-    pub(crate) generation: Generation,
-    pub(crate) policy: Policy,
+    pub generation: Generation,
+    pub policy: Policy,
 }
 
 /// A change that needs a new version of the zone, as a sentence for its history.
-pub(crate) type Event = Option<&'static str>;
+pub type Event = Option<&'static str>;
 
 /// The keys of one zone and the step that they are at. Without keys, the next version is unsigned.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lifecycle {
-    pub(crate) enabled: bool,
-    pub(crate) options: Options,
-    pub(crate) keys: Vec<(Key, Cohort)>,
-    pub(crate) phase: Phase,
-    pub(crate) wait: Wait,
+pub struct Lifecycle {
+    pub enabled: bool,
+    pub options: Options,
+    pub keys: Vec<(Key, Cohort)>,
+    pub phase: Phase,
+    pub wait: Wait,
     /// When the wait began.
-    pub(crate) since: Timestamp,
+    pub since: Timestamp,
     /// Counts the waits, so that an observation made for an earlier one is ignored.
-    pub(crate) revision: u64,
+    pub revision: u64,
     /// The parent is known to have a DS record of this zone.
     pub(crate) is_delegated: bool,
     /// The greatest TTL seen on the parent's DS set, in seconds.
     ds_ttl: Option<u32>,
     /// Public keys of another signer, which are published with the zone's own.
     #[serde(default)]
-    pub(crate) extra: Vec<Dnskey>,
+    pub extra: Vec<Dnskey>,
     /// The zone came signed from elsewhere, so its parent has had a DS record from the start.
     #[serde(default)]
     pub(crate) has_moved_in: bool,
     /// Private keys that are not stored yet.
     #[serde(skip)]
-    pub(crate) new_secrets: Vec<(Uuid, Secret)>,
+    pub new_secrets: Vec<(Uuid, Secret)>,
 }
 
 impl Lifecycle {
     /// The state of a zone that is being switched on.
-    pub(crate) fn start(
-        Start { options, imported, extra }: Start,
-        at: &Moment,
-    ) -> Result<Self, SigningError> {
+    pub fn start(Start { options, imported, extra }: Start, at: &Moment) -> Result<Self, SigningError> {
         let mut new = Self {
             enabled: true,
             options,
@@ -166,12 +163,7 @@ impl Lifecycle {
 
     /// Applies the owner's choices to a zone that has keys. Another algorithm or key scheme takes a rollover, after any
     /// that is in progress.
-    pub(crate) fn configure(
-        &mut self,
-        enabled: bool,
-        options: Options,
-        at: &Moment,
-    ) -> Result<Event, SigningError> {
+    pub fn configure(&mut self, enabled: bool, options: Options, at: &Moment) -> Result<Event, SigningError> {
         let old = (self.enabled, std::mem::replace(&mut self.options, options));
         self.enabled = enabled;
         Ok(match (old, enabled) {
@@ -196,7 +188,7 @@ impl Lifecycle {
     }
 
     /// Replaces the other signer's keys. They come from [`super::move_in::Choices::change`].
-    pub(crate) fn set_extra(&mut self, extra: Vec<Dnskey>, at: &Moment) -> Event {
+    pub fn set_extra(&mut self, extra: Vec<Dnskey>, at: &Moment) -> Event {
         if extra == self.extra {
             return None;
         }
@@ -222,7 +214,7 @@ impl Lifecycle {
     }
 
     /// True if the parent may have a DS record that needs the zone's signatures.
-    pub(crate) fn may_have_ds(&self) -> bool {
+    pub fn may_have_ds(&self) -> bool {
         !self.keys.is_empty() && (self.phase != Phase::Introduce || self.has_moved_in)
     }
 
@@ -231,7 +223,7 @@ impl Lifecycle {
     }
 
     /// Why no key can be replaced by one of the same kind, and what the owner can do.
-    pub(crate) const fn pause(&self) -> Option<&'static str> {
+    pub const fn pause(&self) -> Option<&'static str> {
         if !self.extra.is_empty() {
             Some("Rollovers and CDS records are paused until extra_dnskeys is empty")
         } else if self.options.algorithm.is_rsa() {
@@ -242,7 +234,7 @@ impl Lifecycle {
     }
 
     /// Corrects the times that were taken from a clock that was ahead.
-    pub(crate) fn rewind(&mut self, now: Timestamp) {
+    pub fn rewind(&mut self, now: Timestamp) {
         let limit = now.plus(CLOCK_TOLERANCE);
         if self.since > limit {
             if let Wait::Time(until) = &mut self.wait {
@@ -256,17 +248,17 @@ impl Lifecycle {
     }
 
     /// True if only time must pass before the keys are removed.
-    pub(crate) const fn is_about_to_unsign(&self) -> bool {
+    pub const fn is_about_to_unsign(&self) -> bool {
         !self.enabled && matches!(self.wait, Wait::Time(_))
     }
 
     /// True if the parent's new DS record counts as published, and only time must pass before the old key is removed.
-    pub(crate) const fn is_about_to_remove_old_key(&self) -> bool {
+    pub const fn is_about_to_remove_old_key(&self) -> bool {
         self.enabled && matches!((self.phase, self.wait), (Phase::ChangeDs, Wait::Time(_)))
     }
 
     /// Starts replacing the key with this role. The caller checks [`Self::is_stable`] and [`Self::pause`].
-    pub(crate) fn roll(&mut self, role: Role, at: &Moment) -> Result<Event, SigningError> {
+    pub fn roll(&mut self, role: Role, at: &Moment) -> Result<Event, SigningError> {
         let (phase, event) = match role {
             Role::Zsk => (Phase::PublishZsk, "published a new ZSK"),
             Role::Ksk => (Phase::PublishKeys, "published a new KSK"),
@@ -276,12 +268,12 @@ impl Lifecycle {
         Ok(Some(event))
     }
 
-    pub(crate) fn is_stable(&self) -> bool {
+    pub fn is_stable(&self) -> bool {
         self.enabled && self.phase == Phase::Stable
     }
 
     /// All name servers have what [`Wait::Servers`] names. `ttl` is the greatest TTL of that zone.
-    pub(crate) fn reached_servers(&mut self, ttl: u32, at: &Moment) {
+    pub fn reached_servers(&mut self, ttl: u32, at: &Moment) {
         let mut ttl = Duration::from_secs(ttl.into());
         // Caches may hold the previous signer's DNSKEY set, whose TTL is not known.
         if self.keys.iter().any(|(key, cohort)| key.is_imported() && *cohort == Cohort::Outgoing) {
@@ -291,7 +283,7 @@ impl Lifecycle {
     }
 
     /// True if `ds`, the data of the parent's DS records, is what [`Wait::Parent`] waits for.
-    pub(crate) fn accepts(&self, ds: &[Vec<u8>], apex: &Name) -> bool {
+    pub fn accepts(&self, ds: &[Vec<u8>], apex: &Name) -> bool {
         let is_named = |key: &Key| ds.iter().any(|ds| key.is_named_by(ds, apex));
         let offered: Vec<&Key> = self.offered().collect();
         (self.enabled || ds.is_empty())
@@ -299,12 +291,12 @@ impl Lifecycle {
     }
 
     /// Remembers the TTL of the parent's DS set.
-    pub(crate) fn saw_ds_ttl(&mut self, ttl: Option<u32>) {
+    pub fn saw_ds_ttl(&mut self, ttl: Option<u32>) {
         self.ds_ttl = self.ds_ttl.max(ttl);
     }
 
     /// The parent has the right DS records: on all of its servers, or from the given generation of a hosted parent on.
-    pub(crate) fn parent_agrees(&mut self, hosted: Option<(ZoneId, Generation)>, at: &Moment) {
+    pub fn parent_agrees(&mut self, hosted: Option<(ZoneId, Generation)>, at: &Moment) {
         self.is_delegated = self.enabled;
         let ttl = self.ds_ttl.map_or(at.policy.parent_ds_ttl, |ttl| Duration::from_secs(ttl.into()));
         let wait = match hosted {
@@ -316,7 +308,7 @@ impl Lifecycle {
     }
 
     /// Takes the step that is due by the clock, if any.
-    pub(crate) fn advance(&mut self, at: &Moment) -> Result<Event, SigningError> {
+    pub fn advance(&mut self, at: &Moment) -> Result<Event, SigningError> {
         if !matches!(self.wait, Wait::Time(until) if until <= at.now) {
             return self.start_due_rollover(at);
         }
@@ -347,7 +339,7 @@ impl Lifecycle {
     }
 
     /// When to look at the zone again. Checks become rarer the longer they are in vain.
-    pub(crate) fn next_check(&self, now: Timestamp, policy: &Policy) -> Option<Timestamp> {
+    pub fn next_check(&self, now: Timestamp, policy: &Policy) -> Option<Timestamp> {
         let backoff =
             |min: Duration, max: Duration| Some(now.plus((now.since(self.since) / 4).clamp(min, max)));
         let check = match self.wait {
@@ -367,7 +359,7 @@ impl Lifecycle {
     }
 
     /// The next generated key to reach its lifetime.
-    pub(crate) fn next_rollover(&self, policy: &Policy) -> Option<(Role, Timestamp)> {
+    pub fn next_rollover(&self, policy: &Policy) -> Option<(Role, Timestamp)> {
         let may_roll = self.is_stable() && self.pause().is_none();
         let timed = self.keys.iter().map(|(key, _)| key).filter(|key| may_roll && !key.is_imported());
         let end = |key: &Key| Some((key.role, key.created_at.plus(self.lifetime(key.role, policy)?)));
@@ -382,7 +374,7 @@ impl Lifecycle {
         }
     }
 
-    pub(crate) fn begin(&mut self, wait: Wait, now: Timestamp) {
+    pub fn begin(&mut self, wait: Wait, now: Timestamp) {
         (self.wait, self.since) = (wait, now);
         self.revision += 1;
     }
@@ -414,7 +406,7 @@ impl Lifecycle {
         self.is_stable() && !self.keys_match_options() && self.pause().is_none()
     }
 
-    pub(crate) fn keys_match_options(&self) -> bool {
+    pub fn keys_match_options(&self) -> bool {
         self.keys_match(self.options)
     }
 

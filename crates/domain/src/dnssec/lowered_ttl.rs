@@ -3,14 +3,11 @@
 //! Those steps always wait for the zone's default TTL, which the SOA record has, and which limits the TTL of negative
 //! answers. So only a longer TTL must be remembered, and the default itself when it is lowered.
 
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::zone::delta::JournalEntry;
+use crate::dns::ttl::Ttl;
+use crate::zone::delta::JournalEntry;
 
 /// The greatest TTL above the zone's `default` that the entries lower or delete.
-pub(crate) fn of_recordsets<'a>(
-    entries: impl IntoIterator<Item = &'a JournalEntry>,
-    default: Ttl,
-) -> Option<Ttl> {
+pub fn of_recordsets<'a>(entries: impl IntoIterator<Item = &'a JournalEntry>, default: Ttl) -> Option<Ttl> {
     let lowered = |entry: &JournalEntry| {
         let before = entry.before.as_ref()?.ttl;
         let after = entry.after.as_ref().and_then(|set| set.ttl);
@@ -20,17 +17,17 @@ pub(crate) fn of_recordsets<'a>(
 }
 
 /// The zone's earlier default TTL, if the new one is lower.
-pub(crate) fn of_default(before: Ttl, after: Ttl) -> Option<Ttl> {
+pub fn of_default(before: Ttl, after: Ttl) -> Option<Ttl> {
     (after < before).then_some(before)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::dns::name::Name;
-    use crate::domain::dns::record_type::RecordType;
-    use crate::domain::zone::delta::RrSet;
-    use crate::domain::zone::generation::Generation;
+    use crate::dns::name::Name;
+    use crate::dns::record_type::RecordType;
+    use crate::zone::delta::RrSet;
+    use crate::zone::generation::Generation;
 
     #[test]
     fn only_a_lost_ttl_above_the_default_is_remembered() {

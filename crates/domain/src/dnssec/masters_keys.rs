@@ -13,17 +13,17 @@ use super::key_file::data_of;
 use super::move_in::Choices;
 use super::start::Start;
 use super::{DNSKEY, Denial, NSEC3, Options, RRSIG};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::zonefile::read_stored;
+use crate::time::Timestamp;
+use crate::zone::recordset::Recordset;
 
 /// The octets of an RRSIG record before its key tag (RFC 4034, section 3.1).
 const KEY_TAG_OFFSET: usize = 16;
 
 /// What the records of a secondary zone show of the way in which it is signed.
 #[derive(Debug, Default)]
-pub(crate) struct MastersKeys {
+pub struct MastersKeys {
     published: Vec<Dnskey>,
     /// The tags of the keys that have signed anything.
     signers: BTreeSet<u16>,
@@ -34,7 +34,7 @@ pub(crate) struct MastersKeys {
 
 impl MastersKeys {
     /// Takes note of a recordset of the zone `apex`.
-    pub(crate) fn add(&mut self, set: &Recordset, apex: &Name) {
+    pub fn add(&mut self, set: &Recordset, apex: &Name) {
         let records = set.records.iter().filter_map(|text| read_stored(set.kind, text).ok());
         match set.kind.number() {
             DNSKEY if set.name == *apex => {
@@ -55,12 +55,12 @@ impl MastersKeys {
         }
     }
 
-    pub(crate) fn has_signatures(&self) -> bool {
+    pub fn has_signatures(&self) -> bool {
         !self.signers.is_empty()
     }
 
     /// Reads the owner's choices, as an import of the zone would. Also returns a sentence for each key that does not sign.
-    pub(crate) fn start(
+    pub fn start(
         &self,
         choices: &Choices,
         apex: &Name,
@@ -75,7 +75,7 @@ impl MastersKeys {
     }
 
     /// Names a key of the master that the imported keys lack. `None` if they are complete, or if none is imported.
-    pub(crate) fn missing_key(&self, start: &Start) -> Option<String> {
+    pub fn missing_key(&self, start: &Start) -> Option<String> {
         let imported = start.imported.as_ref().filter(|_| self.has_signatures())?;
         let signs_keys =
             |key: &Dnskey| imported.pairs.iter().any(|(given, role, _)| given == key && role.signs_keys());

@@ -1,40 +1,42 @@
 //! DNSSEC: keys, their rollovers, and the signer.
 
-pub(crate) mod canonical;
+pub mod canonical;
 pub(crate) mod ds;
-pub(crate) mod extent;
-pub(crate) mod given_keys;
-pub(crate) mod key;
+pub mod extent;
+pub mod given_keys;
+pub mod key;
 pub(crate) mod key_file;
-pub(crate) mod lifecycle;
-pub(crate) mod lowered_ttl;
-pub(crate) mod masters_keys;
-pub(crate) mod move_in;
-pub(crate) mod newer_copy;
-pub(crate) mod owner;
+pub mod lifecycle;
+pub mod lowered_ttl;
+pub mod masters_keys;
+pub mod move_in;
+pub mod newer_copy;
+pub mod owner;
 mod pair;
 mod pem;
-pub(crate) mod schedule;
-pub(crate) mod secondary;
-pub(crate) mod served;
-pub(crate) mod signer;
-pub(crate) mod start;
+pub mod schedule;
+pub mod secondary;
+pub mod served;
+pub mod signer;
+pub mod start;
 #[cfg(test)]
 mod tests;
 
+use schemars::json_schema;
 use serde::{Deserialize, Serialize};
 
 pub use self::ds::ds_names_key;
-pub(crate) use self::ds::usable_ds;
+pub use self::ds::usable_ds;
+use crate::json_schema::inline_schema;
 
 /// The pool attribute that signs the pool's new zones. Its value is a [`Denial`].
 pub const POOL_ATTRIBUTE: &str = "sign_new_zones";
 
-pub(crate) const RRSIG: u16 = 46;
+pub const RRSIG: u16 = 46;
 pub(crate) const NSEC: u16 = 47;
-pub(crate) const DNSKEY: u16 = 48;
+pub const DNSKEY: u16 = 48;
 pub(crate) const NSEC3: u16 = 50;
-pub(crate) const NSEC3PARAM: u16 = 51;
+pub const NSEC3PARAM: u16 = 51;
 pub(crate) const CDS: u16 = 59;
 pub(crate) const CDNSKEY: u16 = 60;
 
@@ -42,7 +44,6 @@ macro_rules! named {
     ($($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ })+) => {$(
         $(#[$doc])*
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-        #[non_exhaustive]
         pub enum $name {
             $($(#[$about])* #[serde(rename = $text)] $variant,)+
         }
@@ -66,6 +67,11 @@ macro_rules! named {
                 }
             }
         }
+
+        inline_schema!($name => {
+            let title = concat!("Dnssec", stringify!($name));
+            json_schema!({"title": title, "type": "string", "enum": Self::NAMES})
+        });
     )+};
 }
 
@@ -114,14 +120,14 @@ named! {
 
 /// How the owner wants a zone to be signed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Options {
-    pub(crate) denial: Denial,
-    pub(crate) algorithm: Algorithm,
-    pub(crate) scheme: Scheme,
+pub struct Options {
+    pub denial: Denial,
+    pub algorithm: Algorithm,
+    pub scheme: Scheme,
 }
 
 impl Algorithm {
-    pub(crate) const fn number(self) -> u8 {
+    pub const fn number(self) -> u8 {
         match self {
             Self::EcdsaP256Sha256 => 13,
             Self::Ed25519 => 15,
@@ -131,7 +137,7 @@ impl Algorithm {
         }
     }
 
-    pub(crate) fn from_number(number: u8) -> Option<Self> {
+    pub fn from_number(number: u8) -> Option<Self> {
         Self::NAMES.iter().filter_map(|name| Self::from_text(name)).find(|known| known.number() == number)
     }
 
@@ -142,7 +148,7 @@ impl Algorithm {
 }
 
 impl Scheme {
-    pub(crate) const fn roles(self) -> &'static [Role] {
+    pub const fn roles(self) -> &'static [Role] {
         match self {
             Self::Single => &[Role::Csk],
             Self::Split => &[Role::Ksk, Role::Zsk],
@@ -152,11 +158,11 @@ impl Scheme {
 
 impl Role {
     /// True for a key that a DS record can name.
-    pub(crate) const fn signs_keys(self) -> bool {
+    pub const fn signs_keys(self) -> bool {
         !matches!(self, Self::Zsk)
     }
 
-    pub(crate) const fn signs_data(self) -> bool {
+    pub const fn signs_data(self) -> bool {
         !matches!(self, Self::Ksk)
     }
 }

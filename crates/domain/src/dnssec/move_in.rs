@@ -11,10 +11,10 @@ use super::key_file::{data_of, read_public};
 use super::lifecycle::Lifecycle;
 use super::start::{ImportedKeys, Start};
 use super::{Algorithm, Denial, Options, Scheme};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::dns::zonefile::import::SigningData;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::zonefile::Report;
+use crate::dns::zonefile::import::SigningData;
+use crate::time::Timestamp;
 
 /// The limit of imported keys, and that of extra keys.
 pub(super) const MAX_KEYS: usize = 8;
@@ -22,18 +22,18 @@ const NO_RSA_KEYS: &str = "RSA keys cannot be generated; import them, or choose 
 
 /// How the owner asks for a zone to be signed. What is `None` stays as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Choices {
-    pub(crate) denial: Option<Denial>,
-    pub(crate) algorithm: Option<Algorithm>,
-    pub(crate) scheme: Option<Scheme>,
-    pub(crate) keys: Vec<KeyFiles>,
+pub struct Choices {
+    pub denial: Option<Denial>,
+    pub algorithm: Option<Algorithm>,
+    pub scheme: Option<Scheme>,
+    pub keys: Vec<KeyFiles>,
     /// DNSKEY records of another signer.
-    pub(crate) extra: Option<Vec<String>>,
+    pub extra: Option<Vec<String>>,
 }
 
 impl Choices {
     /// Checks what can be checked before the zone's file is read.
-    pub(crate) fn check_for_import(&self, apex: Option<&Name>, now: Timestamp) -> Result<(), String> {
+    pub fn check_for_import(&self, apex: Option<&Name>, now: Timestamp) -> Result<(), String> {
         if self.keys.iter().any(KeyFiles::lacks_record) {
             return self.options(Options::default(), apex).map(drop);
         }
@@ -51,7 +51,7 @@ impl Choices {
     }
 
     /// For a zone that is imported from a file with this `data`. Adds its errors and warnings to `report`.
-    pub(crate) fn start_import(
+    pub fn start_import(
         &self,
         apex: &Name,
         data: &SigningData,
@@ -95,7 +95,7 @@ impl Choices {
     }
 
     /// For a zone without keys.
-    pub(crate) fn start(&self, old: Options, known: Known<'_>) -> Result<Start, String> {
+    pub fn start(&self, old: Options, known: Known<'_>) -> Result<Start, String> {
         let (imported, apex) = (ImportedKeys::read(&self.keys, self.scheme, known)?, known.apex);
         let extra = read_extra(self.extra.as_deref().unwrap_or_default(), apex)?;
         let mut options = self.options(old, apex)?;
@@ -120,7 +120,7 @@ impl Choices {
     }
 
     /// For a zone with keys. Returns its options and its extra keys.
-    pub(crate) fn change(
+    pub fn change(
         &self,
         old: &Lifecycle,
         apex: &Name,
@@ -163,9 +163,9 @@ impl Choices {
 
 /// The contents of a key's two files. `dnskey` may be empty beside a PEM file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KeyFiles {
-    pub(crate) dnskey: String,
-    pub(crate) private: Secret,
+pub struct KeyFiles {
+    pub dnskey: String,
+    pub private: Secret,
 }
 
 pub(super) fn read_record(text: &str, apex: Option<&Name>) -> Result<Dnskey, String> {

@@ -7,63 +7,63 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::{SerialCheck, ahead_of};
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::dns::serial::Serial;
+use crate::pool::threshold::Answer;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::time::Timestamp;
+use crate::zone::serial_check::{SerialCheck, ahead_of};
 
 const FIX: &str = "import those keys with `ordain zone dnssec enable --key`, or remove or replace the parent's DS records \
     and run `ordain zone dnssec confirm --key-loss`";
 
 /// A version of a zone that a server has and that the database may not know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NewerCopy {
-    pub(crate) server: HostPort,
+pub struct NewerCopy {
+    pub server: HostPort,
     /// The server is one of the pool's `also_notifies`.
-    pub(crate) is_outside: bool,
-    pub(crate) serial: Serial,
+    pub is_outside: bool,
+    pub serial: Serial,
     /// `None` if the server did not answer for them.
-    pub(crate) keys: Option<ServedKeys>,
+    pub keys: Option<ServedKeys>,
 }
 
 /// A zone's DNSKEY set on a server. It is empty if the zone is unsigned there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ServedKeys {
+pub struct ServedKeys {
     /// The data of the records.
-    pub(crate) dnskeys: Vec<Vec<u8>>,
+    pub dnskeys: Vec<Vec<u8>>,
     /// Those of them that sign the set.
-    pub(crate) signers: Vec<Vec<u8>>,
+    pub signers: Vec<Vec<u8>>,
     /// When the first signature of the set expires.
-    pub(crate) expires_at: Option<Timestamp>,
+    pub expires_at: Option<Timestamp>,
 }
 
 /// The DNSKEY set of a zone's next version.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct OwnKeys {
-    pub(crate) dnskeys: Vec<Vec<u8>>,
+pub struct OwnKeys {
+    pub dnskeys: Vec<Vec<u8>>,
     /// Those of them whose private half the database lacks, and which therefore sign nothing.
-    pub(crate) extra: Vec<Vec<u8>>,
+    pub extra: Vec<Vec<u8>>,
 }
 
 /// The reason why a zone is not published.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KeyHold {
-    pub(crate) copy: NewerCopy,
+pub struct KeyHold {
+    pub copy: NewerCopy,
     /// The zone's published serial. A confirmation holds only until that changes.
-    pub(crate) serial: Serial,
+    pub serial: Serial,
     /// The copy fails validation or expires at this time, or earlier.
-    pub(crate) expires_at: Timestamp,
+    pub expires_at: Timestamp,
 }
 
 /// True if a DS record that works with the DNSKEY set `served` may not work with the set `own`.
 ///
 /// Zone-signing keys do not count. Losing one breaks validation only until caches drop the old set, whereas a hold
 /// for a lost key would last until the owner gives that key up.
-pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
+pub fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
     let is_entry_point = |key: &&Vec<u8>| key.get(1).is_some_and(|flags| flags & 1 == 1);
     // The SEP flag is only a hint, so a set can have no key with it. A DS record may then name any of the keys.
     let has_entry_point = served.iter().any(|key| is_entry_point(&key));
@@ -72,18 +72,18 @@ pub(crate) fn breaks_validation(served: &[Vec<u8>], own: &[Vec<u8>]) -> bool {
 
 /// What the database has of the zone.
 #[derive(Debug, Clone)]
-pub(crate) struct Facts {
-    pub(crate) serial: Serial,
-    pub(crate) check: SerialCheck,
-    pub(crate) own: OwnKeys,
+pub struct Facts {
+    pub serial: Serial,
+    pub check: SerialCheck,
+    pub own: OwnKeys,
     /// Ordain publishes the zone's DS records too.
-    pub(crate) follows_parent: bool,
+    pub follows_parent: bool,
     /// The pool has name servers with copies of their own, which would show that a lost version was signed.
-    pub(crate) has_secondaries: bool,
+    pub has_secondaries: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Treatment {
+pub enum Treatment {
     /// The copy is not known to be a lost version.
     Ignore,
     Replace,
@@ -92,7 +92,7 @@ pub(crate) enum Treatment {
 }
 
 impl NewerCopy {
-    pub(crate) fn treatment(
+    pub fn treatment(
         &self,
         Facts { serial, check, own, follows_parent, has_secondaries }: &Facts,
     ) -> Treatment {
@@ -121,7 +121,7 @@ impl NewerCopy {
 
 impl KeyHold {
     /// `expire` is the zone's SOA expire time, which runs from the first hold on, because no transfer follows.
-    pub(crate) fn new(
+    pub fn new(
         copy: NewerCopy,
         serial: Serial,
         expire: Duration,
@@ -134,7 +134,7 @@ impl KeyHold {
     }
 
     /// True if the zone has the keys now, or the copy is gone. `answers` are those of the pool's name servers.
-    pub(crate) fn is_over(&self, own: &OwnKeys, answers: &[Answer], now: Timestamp) -> bool {
+    pub fn is_over(&self, own: &OwnKeys, answers: &[Answer], now: Timestamp) -> bool {
         let is_shown = answers.iter().any(|answer| ahead_of(self.serial, *answer).is_some());
         let all_answered =
             !self.copy.is_outside && !answers.is_empty() && !answers.contains(&Answer::Unknown);
@@ -143,17 +143,17 @@ impl KeyHold {
 
     /// True if `copy` ends this hold. The caller has found that `copy` itself needs no hold. It must come from the
     /// server that caused this one, and either show that server's keys or no longer be ahead.
-    pub(crate) fn is_lifted_by(&self, copy: &NewerCopy) -> bool {
+    pub fn is_lifted_by(&self, copy: &NewerCopy) -> bool {
         let is_ahead = ahead_of(self.serial, Answer::Serial(copy.serial)).is_some();
         copy.server == self.copy.server && (copy.keys.is_some() || !is_ahead)
     }
 
     /// The cause and the ways out, for the zone's owner.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         format!("{}; {FIX}", self.cause())
     }
 
-    pub(crate) fn finding(&self, zone: &Name) -> Finding {
+    pub fn finding(&self, zone: &Name) -> Finding {
         let fix = format!(
             "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), which loses \
              no key, and then run `ordain pool recheck`; otherwise {FIX}"

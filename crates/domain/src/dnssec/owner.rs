@@ -5,10 +5,10 @@
 
 use super::canonical::{owner_of_hash, push_hex};
 use super::{NSEC, NSEC3, RRSIG};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::time::Timestamp;
 
 /// Offset of the expiration in RRSIG data.
 const EXPIRATION_AT: usize = 8;
@@ -17,24 +17,24 @@ pub(super) const NSEC3_HEADER: [u8; 6] = [1, 0, 0, 0, 0, 20];
 
 /// The signatures of one RRset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SignedSet {
-    pub(crate) kind: u16,
-    pub(crate) ttl: u32,
+pub struct SignedSet {
+    pub kind: u16,
+    pub ttl: u32,
     /// Identifies the signed data and the keys, so that unchanged signatures are kept.
     pub(super) digest: [u8; 16],
     /// The records, if the signer generates them. Empty for a recordset of the zone.
-    pub(crate) generated: Vec<Vec<u8>>,
+    pub generated: Vec<Vec<u8>>,
     /// RRSIG data.
-    pub(crate) signatures: Vec<Vec<u8>>,
+    pub signatures: Vec<Vec<u8>>,
 }
 
 /// A name that has recordsets or an NSEC3 record. Names below a delegation are included, without signatures.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Owner {
-    pub(crate) name: Name,
+pub struct Owner {
+    pub name: Name,
     /// The zone has recordsets at this name.
-    pub(crate) has_data: bool,
-    pub(crate) sets: Vec<SignedSet>,
+    pub has_data: bool,
+    pub sets: Vec<SignedSet>,
 }
 
 impl SignedSet {
@@ -48,12 +48,12 @@ impl SignedSet {
 
 impl Owner {
     /// When its first signature expires.
-    pub(crate) fn expiry(&self) -> Option<Timestamp> {
+    pub fn expiry(&self) -> Option<Timestamp> {
         self.sets.iter().filter_map(SignedSet::expiry).min()
     }
 
     /// True if it has an NSEC or NSEC3 record.
-    pub(crate) fn is_linked(&self) -> bool {
+    pub fn is_linked(&self) -> bool {
         self.sets.iter().any(|set| matches!(set.kind, NSEC | NSEC3))
     }
 
@@ -71,7 +71,7 @@ impl Owner {
 
     /// The RRsets to serve, with records in the generic text form. All signatures form one RRSIG set, whose TTL has no
     /// meaning: each is served with its Original TTL.
-    pub(crate) fn served(&self) -> impl Iterator<Item = (RecordType, Ttl, Vec<String>)> {
+    pub fn served(&self) -> impl Iterator<Item = (RecordType, Ttl, Vec<String>)> {
         let text = |data: &Vec<u8>| {
             let mut text = format!("\\# {} ", data.len());
             push_hex(&mut text, data);
@@ -85,7 +85,7 @@ impl Owner {
             .map(|(kind, ttl, records)| (RecordType::from_number(kind), Ttl::from_wire(ttl), records))
     }
 
-    pub(crate) fn encode_sets(&self) -> Vec<u8> {
+    pub fn encode_sets(&self) -> Vec<u8> {
         let mut out = Vec::new();
         let length = |length: usize| u16::try_from(length).unwrap_or(u16::MAX).to_be_bytes();
         for set in &self.sets {
@@ -104,7 +104,7 @@ impl Owner {
     }
 
     /// The inverse of [`Self::encode_sets`].
-    pub(crate) fn decode_sets(mut octets: &[u8]) -> Option<Vec<SignedSet>> {
+    pub fn decode_sets(mut octets: &[u8]) -> Option<Vec<SignedSet>> {
         let (rest, mut sets) = (&mut octets, Vec::new());
         while !rest.is_empty() {
             sets.push(SignedSet {

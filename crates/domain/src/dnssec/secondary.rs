@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use super::RRSIG;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::time::Timestamp;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::time::Timestamp;
 
 /// A signature is overdue in the last of this many parts of its validity. Signers renew it before the last tenth.
 const VALIDITY_PARTS: i64 = 20;
@@ -20,7 +20,7 @@ struct Validity {
 }
 
 /// If an RRset has only overdue signatures, returns when it expires. `records` are the stored RRSIG records of a name.
-pub(crate) fn overdue_expiry(records: &[String], now: Timestamp) -> Option<Timestamp> {
+pub fn overdue_expiry(records: &[String], now: Timestamp) -> Option<Timestamp> {
     let mut latest = BTreeMap::<u16, Validity>::new();
     for (covered, validity) in records.iter().filter_map(|text| read(text)) {
         let known = latest.entry(covered).or_insert(validity);
@@ -41,11 +41,11 @@ fn read(text: &str) -> Option<(u16, Validity)> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
 
     /// A stored RRSIG record by the root zone.
-    pub(crate) fn signature(covered: u16, inception: u32, expiration: u32) -> String {
+    fn signature(covered: u16, inception: u32, expiration: u32) -> String {
         format!("\\# 20 {covered:04x}0d0200000e10{expiration:08x}{inception:08x}126700ff")
     }
 

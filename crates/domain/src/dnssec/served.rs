@@ -4,35 +4,35 @@ use serde::{Deserialize, Serialize};
 
 use super::key::Key;
 use super::lifecycle::Lifecycle;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::{Pool, Target};
-use crate::domain::time::Timestamp;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::dns::serial::Serial;
+use crate::pool::{Pool, Target};
+use crate::time::Timestamp;
 
 /// The option of a pool target that says whether its servers can serve signed zones.
 pub(crate) const TARGET_OPTION: &str = "dnssec";
 
 /// What every name server of a zone must answer. Records are given by their data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Expected {
-    pub(crate) zone: Name,
+pub struct Expected {
+    pub zone: Name,
     /// The first serial with these keys.
-    pub(crate) serial: Serial,
+    pub serial: Serial,
     /// The DNSKEY set, sorted. If it is empty, signatures are not checked.
-    pub(crate) dnskeys: Vec<Vec<u8>>,
+    pub dnskeys: Vec<Vec<u8>>,
     /// The keys that sign the DNSKEY set.
-    pub(crate) key_signers: Vec<Vec<u8>>,
+    pub key_signers: Vec<Vec<u8>>,
     /// The keys that sign the SOA record.
-    pub(crate) data_signers: Vec<Vec<u8>>,
+    pub data_signers: Vec<Vec<u8>>,
     /// A child zone and its DS set, sorted.
-    pub(crate) delegation: Option<(Name, Vec<Vec<u8>>)>,
+    pub delegation: Option<(Name, Vec<Vec<u8>>)>,
     /// The time at which the signatures must be valid.
-    pub(crate) now: Timestamp,
+    pub now: Timestamp,
 }
 
 impl Expected {
-    pub(crate) fn new(zone: Name, serial: Serial, lifecycle: Option<&Lifecycle>, now: Timestamp) -> Self {
+    pub fn new(zone: Name, serial: Serial, lifecycle: Option<&Lifecycle>, now: Timestamp) -> Self {
         let signers = || lifecycle.into_iter().flat_map(Lifecycle::signing_keys);
         let key_signers = signers().filter(|key| key.role.signs_keys()).map(Key::dnskey).collect();
         let data_signers = signers().filter(|key| key.role.signs_data()).map(Key::dnskey).collect();
@@ -45,7 +45,7 @@ impl Expected {
 /// How a server's answers differ from what is [`Expected`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Finding")]
-pub(crate) enum Discrepancy {
+pub enum Discrepancy {
     Silent,
     /// It is not authoritative for the zone, or fails.
     NotServed,
@@ -60,10 +60,10 @@ pub(crate) enum Discrepancy {
 
 impl Discrepancy {
     /// The discrepancies that pass with time.
-    pub(crate) const PASSING: [Self; 3] = [Self::Silent, Self::NotServed, Self::Behind];
+    pub const PASSING: [Self; 3] = [Self::Silent, Self::NotServed, Self::Behind];
 
     /// True if validators would reject this server's answers.
-    pub(crate) fn is_fault(self) -> bool {
+    pub fn is_fault(self) -> bool {
         !Self::PASSING.contains(&self)
     }
 
@@ -88,12 +88,12 @@ impl Discrepancy {
 
 /// The name server that holds up a zone's next step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Obstacle {
+pub struct Obstacle {
     /// The zone itself, or its hosted parent.
-    pub(crate) zone: Name,
-    pub(crate) server: HostPort,
+    pub zone: Name,
+    pub server: HostPort,
     #[serde(rename = "finding")]
-    pub(crate) discrepancy: Discrepancy,
+    pub discrepancy: Discrepancy,
 }
 
 impl Obstacle {
@@ -101,11 +101,7 @@ impl Obstacle {
     ///
     /// `known` is the obstacle of the previous check. If it is a fault and there is no new one, it is kept for as long
     /// as its server has any discrepancy. A server that is silent or behind has not shown that its fault is corrected.
-    pub(crate) fn of(
-        zone: &Name,
-        discrepancies: &[(HostPort, Discrepancy)],
-        known: Option<Self>,
-    ) -> Option<Self> {
+    pub fn of(zone: &Name, discrepancies: &[(HostPort, Discrepancy)], known: Option<Self>) -> Option<Self> {
         let new = |(server, discrepancy): &(HostPort, Discrepancy)| Self {
             zone: zone.clone(),
             server: server.clone(),
@@ -121,7 +117,7 @@ impl Obstacle {
     }
 
     /// A sentence for the zone's owner, without the full stop.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         format!("The name server {} of {} {}", self.server, self.zone, self.discrepancy.cause())
     }
 }
@@ -132,7 +128,7 @@ pub(crate) fn unsigned_target(pool: &Pool) -> Option<&Target> {
 }
 
 /// Why a signed zone cannot be in this pool.
-pub(crate) fn pool_refusal(pool: &Pool) -> Option<String> {
+pub fn pool_refusal(pool: &Pool) -> Option<String> {
     let driver = &unsigned_target(pool)?.driver;
     Some(format!(
         "The pool {} cannot serve signed zones, because of its target of the type {driver}; if that target can, \

@@ -19,37 +19,37 @@ use super::canonical::{hash_of_owner, hashed_owner, name_wire, position};
 use super::key::{SigningError, SigningKey};
 use super::owner::{NSEC3_HEADER, Owner, SignedSet};
 use super::{CDNSKEY, CDS, DNSKEY, Denial, NSEC, NSEC3, NSEC3PARAM, RRSIG};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{lower_names, type_bitmap};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::rdata::{lower_names, type_bitmap};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::read_stored;
+use crate::time::Timestamp;
 
 const CLASS_IN: u16 = 1;
 
 /// Everything about a signed version except its recordsets.
 #[derive(Debug)]
-pub(crate) struct Parameters {
-    pub(crate) apex: Name,
-    pub(crate) denial: Denial,
+pub struct Parameters {
+    pub apex: Name,
+    pub denial: Denial,
     /// The TTL of NSEC and NSEC3 records (RFC 9077).
-    pub(crate) negative_ttl: u32,
-    pub(crate) key_ttl: u32,
+    pub negative_ttl: u32,
+    pub key_ttl: u32,
     /// The records of the DNSKEY, CDS and CDNSKEY sets.
-    pub(crate) key_sets: [(u16, Vec<Vec<u8>>); 3],
-    pub(crate) keys: Vec<SigningKey>,
+    pub key_sets: [(u16, Vec<Vec<u8>>); 3],
+    pub keys: Vec<SigningKey>,
     /// Inception and expiration of new signatures.
-    pub(crate) validity: (Timestamp, Timestamp),
+    pub validity: (Timestamp, Timestamp),
     /// Signatures that expire earlier are replaced.
-    pub(crate) renew_before: Timestamp,
+    pub renew_before: Timestamp,
 }
 
 /// A name with all of its recordsets, which may be none.
 #[derive(Debug, Clone)]
-pub(crate) struct Source {
-    pub(crate) name: Name,
-    pub(crate) sets: Vec<(RecordType, Ttl, Vec<String>)>,
+pub struct Source {
+    pub name: Name,
+    pub sets: Vec<(RecordType, Ttl, Vec<String>)>,
 }
 
 /// An RRset in canonical form and order.
@@ -73,14 +73,14 @@ struct Wanted {
 
 /// A version whose content is decided, but not its links and signatures.
 #[derive(Debug)]
-pub(crate) struct Draft {
+pub struct Draft {
     wanted: BTreeMap<String, Wanted>,
     stored: BTreeMap<String, Owner>,
 }
 
 /// The signing of one owner. Tasks are independent of each other.
 #[derive(Debug)]
-pub(crate) struct Task {
+pub struct Task {
     position: String,
     wanted: Wanted,
     link: Option<Set>,
@@ -89,10 +89,10 @@ pub(crate) struct Task {
 
 /// An owner before and after signing.
 #[derive(Debug)]
-pub(crate) struct Change {
-    pub(crate) position: String,
-    pub(crate) before: Option<Owner>,
-    pub(crate) after: Option<Owner>,
+pub struct Change {
+    pub position: String,
+    pub before: Option<Owner>,
+    pub after: Option<Owner>,
 }
 
 impl Set {
@@ -125,7 +125,7 @@ impl Draft {
     /// `names` must include their own ancestors, unless those have no recordsets, and all names below a delegation or
     /// DNAME that came or went. `stored` must have the stored owners of `names` and of their hashes, and below each name
     /// without recordsets one other owner that has data, if there is any.
-    pub(crate) fn new(
+    pub fn new(
         parameters: &Parameters,
         names: BTreeMap<String, Source>,
         stored: BTreeMap<String, Owner>,
@@ -184,14 +184,14 @@ impl Draft {
     }
 
     /// The owners that join or leave the chain. [`Self::tasks`] needs the stored link before each of them.
-    pub(crate) fn relinked(&self) -> impl Iterator<Item = &str> {
+    pub fn relinked(&self) -> impl Iterator<Item = &str> {
         let was_linked = |at: &str| self.stored.get(at).is_some_and(Owner::is_linked);
         let relinked = self.wanted.iter().filter(move |(at, wanted)| wanted.link.is_some() != was_linked(at));
         relinked.map(|(at, _)| at.as_str())
     }
 
     /// Closes the chain. Each successor is a new link, a link in view, or the successor that one of those has stored.
-    pub(crate) fn tasks(self, parameters: &Parameters, predecessors: Vec<(String, Owner)>) -> Vec<Task> {
+    pub fn tasks(self, parameters: &Parameters, predecessors: Vec<(String, Owner)>) -> Vec<Task> {
         let (Self { mut wanted, mut stored }, apex) = (self, &parameters.apex);
         for (at, owner) in predecessors {
             wanted
@@ -226,7 +226,7 @@ fn below<'m, T>(map: &'m BTreeMap<String, T>, at: &'m str) -> impl Iterator<Item
 
 impl Task {
     /// Returns `None` if the owner stays as it is.
-    pub(crate) fn sign(self, parameters: &Parameters) -> Result<Option<Change>, SigningError> {
+    pub fn sign(self, parameters: &Parameters) -> Result<Option<Change>, SigningError> {
         let Self { position, wanted: Wanted { name, has_data, sets, .. }, link, before } = self;
         let old = before.as_ref().map_or(&[][..], |owner| &owner.sets);
         let mut signed: Vec<SignedSet> = match sets {

@@ -2,18 +2,18 @@
 
 use super::key::{Dnskey, Key, Secret};
 use super::{Algorithm, Denial, Options, Role, Scheme};
-use crate::domain::dns::name::Name;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::time::Timestamp;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Start {
-    pub(crate) options: Options,
+pub struct Start {
+    pub options: Options,
     pub(super) imported: Option<ImportedKeys>,
     pub(super) extra: Vec<Dnskey>,
 }
 
 impl Start {
-    pub(crate) fn with(denial: Denial) -> Self {
+    pub fn with(denial: Denial) -> Self {
         Self { options: Options { denial, ..Options::default() }, ..Self::default() }
     }
 
@@ -27,7 +27,7 @@ impl Start {
     }
 
     /// Whether the data of a DS record names an imported key that will sign the zone's DNSKEY set.
-    pub(crate) fn has_key_for(&self, ds: &[u8], apex: &Name, now: Timestamp) -> bool {
+    pub fn has_key_for(&self, ds: &[u8], apex: &Name, now: Timestamp) -> bool {
         let Some(keys) = &self.imported else { return false };
         keys.pairs.iter().any(|(record, role, _)| {
             role.signs_keys()

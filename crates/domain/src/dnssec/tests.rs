@@ -9,13 +9,13 @@ use super::key::{Key, SigningKey};
 use super::lifecycle::{Lifecycle, Moment, Phase, Policy, Wait};
 use super::start::Start;
 use super::{Algorithm, Options, Role, Scheme};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::lower_names;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
+use crate::dns::name::Name;
+use crate::dns::rdata::lower_names;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::ids::ZoneId;
+use crate::time::Timestamp;
+use crate::zone::generation::Generation;
 
 fn apex() -> Name {
     Name::parse("example.").unwrap()

@@ -5,22 +5,22 @@
 //!
 //! Content decides where it can, because deployment tools give a copied file a new modification time, or none.
 
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// A pool's definition in the pool file of one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Definition {
+pub struct Definition {
     /// The host and path of the file. Empty for a file that is not the host's configured one.
-    pub(crate) host: String,
+    pub host: String,
     /// Covers everything but secrets.
-    pub(crate) digest: String,
+    pub digest: String,
     /// The modification time of the file.
-    pub(crate) modified_at: Option<Timestamp>,
+    pub modified_at: Option<Timestamp>,
 }
 
 impl Definition {
     /// `applied` are the pool's definitions, the one in force first. `pool_changed_at` is used if there are none.
-    pub(crate) fn is_outdated(&self, applied: &[Self], pool_changed_at: Option<Timestamp>) -> bool {
+    pub fn is_outdated(&self, applied: &[Self], pool_changed_at: Option<Timestamp>) -> bool {
         let is_older =
             |than: Option<Timestamp>| self.modified_at.zip(than).is_some_and(|(own, other)| own < other);
         let Some(current) = applied.first() else { return is_older(pool_changed_at) };
@@ -37,7 +37,7 @@ impl Definition {
     }
 
     /// True if this definition was applied once, and a host's own file has replaced it since.
-    pub(crate) fn was_replaced_by_a_host(&self, applied: &[Self]) -> bool {
+    pub fn was_replaced_by_a_host(&self, applied: &[Self]) -> bool {
         let Some(current) = applied.first() else { return false };
         let was_applied = applied.iter().any(|one| one.digest == self.digest);
         was_applied && current.digest != self.digest && !current.host.is_empty()

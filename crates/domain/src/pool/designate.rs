@@ -2,12 +2,12 @@
 //! cannot store, and its API does not report that.
 
 use super::{Pool, Target};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::served::TARGET_OPTION;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dnssec::served::TARGET_OPTION;
 
 /// A target that is Designate itself. One that serves signed zones is an Ordain, which stores every type.
-pub(crate) fn target(pool: &Pool) -> Option<&Target> {
+pub fn target(pool: &Pool) -> Option<&Target> {
     pool.targets
         .iter()
         .find(|target| target.driver == "designate" && target.flag(TARGET_OPTION) != Some(true))
@@ -15,11 +15,7 @@ pub(crate) fn target(pool: &Pool) -> Option<&Target> {
 
 /// Names the part of a zone that the target cannot store. `other` is a recordset of a [`RecordType::Other`], which are
 /// the types that Designate lacks.
-pub(crate) fn obstacle(
-    target: &Target,
-    is_signed: bool,
-    other: Option<(Name, RecordType)>,
-) -> Option<String> {
+pub fn obstacle(target: &Target, is_signed: bool, other: Option<(Name, RecordType)>) -> Option<String> {
     let (part, remedy) = match other {
         _ if is_signed => (String::from("signatures"), "switch DNSSEC off"),
         Some((name, kind)) => (format!("the {kind} recordset {name}"), "delete it"),

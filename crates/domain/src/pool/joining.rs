@@ -7,31 +7,31 @@
 //! attribute, and applying that file again changes nothing.
 
 use super::{Nameserver, NsRecord, Pool};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::NsRecordId;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::ids::NsRecordId;
 
-pub(crate) const ATTRIBUTE_PREFIX: &str = "ns_joining_";
+pub const ATTRIBUTE_PREFIX: &str = "ns_joining_";
 
-pub(crate) fn is_attribute(key: &str) -> bool {
+pub fn is_attribute(key: &str) -> bool {
     key.starts_with(ATTRIBUTE_PREFIX)
 }
 
 /// Parses an attribute's value.
-pub(crate) fn parse(value: &str) -> Option<(Name, HostPort)> {
+pub fn parse(value: &str) -> Option<(Name, HostPort)> {
     let (name, address) = value.split_once(' ')?;
     Some((Name::parse(name).ok()?, address.trim().parse().ok()?))
 }
 
 /// The servers of a stored pool that wait for their NS records.
-pub(crate) fn servers(pool: &Pool) -> Vec<(Name, &Nameserver)> {
+pub fn servers(pool: &Pool) -> Vec<(Name, &Nameserver)> {
     let values = pool.attributes.iter().filter(|(key, _)| is_attribute(key));
     let polled = |(name, at)| Some((name, pool.nameservers.iter().find(|server| server.at == at)?));
     values.filter_map(|(_, value)| parse(value)).filter_map(polled).collect()
 }
 
 /// Returns a stored pool as a file declares it, with the NS records that are withheld.
-pub(crate) fn declared(stored: &Pool) -> Pool {
+pub fn declared(stored: &Pool) -> Pool {
     let mut pool = stored.clone();
     for (name, _) in servers(stored) {
         add_record(&mut pool, name);
@@ -40,7 +40,7 @@ pub(crate) fn declared(stored: &Pool) -> Pool {
 }
 
 /// Returns a declared pool as it is to be stored. A new pool has no zones to wait for.
-pub(crate) fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
+pub fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
     let is_new =
         |name: &Name| has_record(&declared, name) && stored.is_some_and(|old| !has_record(old, name));
     let names = Vec::from_iter(servers(&declared).into_iter().map(|(name, _)| name).filter(is_new));
@@ -50,7 +50,7 @@ pub(crate) fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
 }
 
 /// Gives a server of a stored pool its NS record.
-pub(crate) fn admit(pool: &mut Pool, name: &Name) {
+pub fn admit(pool: &mut Pool, name: &Name) {
     add_record(pool, name.clone());
     retain_attributes(pool, |other| other != name);
 }
@@ -75,7 +75,7 @@ fn add_record(pool: &mut Pool, hostname: Name) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::pool::ns_addresses::tests::pool;
+    use crate::pool::ns_addresses::tests::pool;
 
     /// A pool that polls both servers, with the first `records` of their NS records.
     fn with(records: usize, is_marked: bool) -> Pool {

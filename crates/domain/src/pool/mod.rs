@@ -3,19 +3,19 @@
 //! Invariants: a pool update preserves the ids of unchanged rows; every change increments `version`, so stale
 //! definitions can be detected.
 
-pub(crate) mod catalog;
-pub(crate) mod definition;
-pub(crate) mod designate;
-pub(crate) mod joining;
-pub(crate) mod ns_addresses;
-pub(crate) mod options;
-pub(crate) mod outside;
-pub(crate) mod ownership;
-pub(crate) mod push;
+pub mod catalog;
+pub mod definition;
+pub mod designate;
+pub mod joining;
+pub mod ns_addresses;
+pub mod options;
+pub mod outside;
+pub mod ownership;
+pub mod push;
 pub mod scheduler;
-pub(crate) mod survey;
+pub mod survey;
 pub mod threshold;
-pub(crate) mod visibility;
+pub mod visibility;
 
 use std::collections::BTreeMap;
 
@@ -27,9 +27,9 @@ use super::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ProjectId, Targ
 use super::time::Timestamp;
 
 /// The default port of NSD's control protocol.
-pub(crate) const NSD_CONTROL_PORT: u16 = 8952;
+pub const NSD_CONTROL_PORT: u16 = 8952;
 /// Of an NS record.
-pub(crate) const MAX_PRIORITY: u16 = 10_000;
+pub const MAX_PRIORITY: u16 = 10_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {
@@ -97,7 +97,7 @@ pub struct AlsoNotify {
 
 impl Pool {
     /// The addresses that get NOTIFY but are not polled, so that no change waits for them.
-    pub(crate) fn not_watched(&self) -> Vec<String> {
+    pub fn not_watched(&self) -> Vec<String> {
         let notified = self.also_notifies.iter().map(|other| &other.at);
         let unpolled = notified.filter(|at| self.nameservers.iter().all(|server| server.at != **at));
         unpolled.map(ToString::to_string).collect()
@@ -105,18 +105,18 @@ impl Pool {
 
     /// The target's server, if that is another Ordain which the pool polls. A deletion need not wait for it, because the
     /// workers' probes repeat the deletion.
-    pub(crate) fn joined_server(&self, target: &Target) -> Option<&Nameserver> {
+    pub fn joined_server(&self, target: &Target) -> Option<&Nameserver> {
         let is_ordain =
             target.driver == "designate" && target.flag(super::dnssec::served::TARGET_OPTION) == Some(true);
         self.nameservers.iter().find(|server| is_ordain && server.at == target.notify_at())
     }
 
-    pub(crate) fn has_native_target(&self) -> bool {
+    pub fn has_native_target(&self) -> bool {
         self.targets.iter().any(|target| target.driver == "native")
     }
 
     /// The hosts that the pool names as servers of its zones, and that may therefore transfer them.
-    pub(crate) fn transferring_hosts(&self) -> Vec<String> {
+    pub fn transferring_hosts(&self) -> Vec<String> {
         let mut hosts = Vec::from_iter(self.nameservers.iter().map(|server| server.at.host.clone()));
         hosts.extend(self.also_notifies.iter().map(|server| server.at.host.clone()));
         for target in self.targets.iter().filter(|target| target.is_transferring()) {
@@ -130,7 +130,7 @@ impl Pool {
     }
 
     /// The hosts of the pool's name servers and of its mdns instances, which often trust Ordain's addresses.
-    pub(crate) fn own_hosts(&self) -> Vec<String> {
+    pub fn own_hosts(&self) -> Vec<String> {
         let mut hosts = Vec::from_iter(self.nameservers.iter().map(|server| server.at.host.clone()));
         for target in &self.targets {
             hosts.extend(target.masters.iter().map(|master| master.host.clone()));
@@ -140,7 +140,7 @@ impl Pool {
     }
 
     /// A new pool without servers, which belongs to no project.
-    pub(crate) const fn empty(id: PoolId, name: String, now: Timestamp) -> Self {
+    pub const fn empty(id: PoolId, name: String, now: Timestamp) -> Self {
         Self {
             id,
             project_id: None,
@@ -178,7 +178,7 @@ impl Target {
     }
 
     /// True if the target's server gets its zones by transfers from mdns.
-    pub(crate) fn is_transferring(&self) -> bool {
+    pub fn is_transferring(&self) -> bool {
         !["native", "fake"].contains(&self.driver.as_str())
     }
 
@@ -188,18 +188,18 @@ impl Target {
     }
 
     /// True for a hosted service, whose addresses no pool can know.
-    pub(crate) fn has_unknown_sources(&self) -> bool {
+    pub fn has_unknown_sources(&self) -> bool {
         self.is_transferring() && !self.is_own_server()
     }
 
     /// The value of an option that is true or false.
-    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
+    pub fn flag(&self, name: &str) -> Option<bool> {
         boolean(self.options.get(name)?)
     }
 }
 
 /// Accepts the usual spellings, since options are stored as the pool file wrote them.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
+pub fn boolean(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "1" | "true" | "yes" | "on" | "t" | "y" => Some(true),
         "0" | "false" | "no" | "off" | "f" | "n" => Some(false),

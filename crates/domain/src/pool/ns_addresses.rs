@@ -15,30 +15,30 @@ use std::fmt::Display;
 use std::net::IpAddr;
 
 use super::Pool;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::servers::RELOAD;
-use crate::domain::suggestion::suggest;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::managed::Write;
-use crate::domain::zone::ownership::{give_to_pool, is_open_to_pool, release_from_pool};
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::servers::RELOAD;
+use crate::suggestion::suggest;
+use crate::time::Timestamp;
+use crate::zone::Zone;
+use crate::zone::managed::Write;
+use crate::zone::ownership::{give_to_pool, is_open_to_pool, release_from_pool};
+use crate::zone::recordset::Recordset;
 
 const ATTRIBUTE_PREFIX: &str = "ns_addresses_";
 /// That of the API, through which the owner may write a description back.
 const MAX_DESCRIPTION_LENGTH: usize = 160;
-pub(crate) const KINDS: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
+pub const KINDS: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
 
-pub(crate) fn is_attribute(key: &str) -> bool {
+pub fn is_attribute(key: &str) -> bool {
     key.starts_with(ATTRIBUTE_PREFIX)
 }
 
 /// Parses an attribute's value: an absolute name and at least one address, separated by spaces.
-pub(crate) fn parse(value: &str) -> Option<(Name, BTreeSet<IpAddr>)> {
+pub fn parse(value: &str) -> Option<(Name, BTreeSet<IpAddr>)> {
     let mut words = value.split_whitespace();
     let name = Name::parse(words.next()?).ok()?;
     let addresses: BTreeSet<IpAddr> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
@@ -46,12 +46,12 @@ pub(crate) fn parse(value: &str) -> Option<(Name, BTreeSet<IpAddr>)> {
 }
 
 /// The addresses that the pool lists for each name of its NS set, by the name's key.
-pub(crate) fn listed(pool: &Pool) -> BTreeMap<String, BTreeSet<IpAddr>> {
+pub fn listed(pool: &Pool) -> BTreeMap<String, BTreeSet<IpAddr>> {
     listed_in(&pool.attributes, &Vec::from_iter(pool.ns_records.iter().map(|ns| ns.hostname.clone())))
 }
 
 /// The addresses that a pool's `attributes` list for each of these `names`, by the name's key.
-pub(crate) fn listed_in(
+pub fn listed_in(
     attributes: &BTreeMap<String, String>,
     names: &[Name],
 ) -> BTreeMap<String, BTreeSet<IpAddr>> {
@@ -79,7 +79,7 @@ pub(crate) fn listed_name<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name>
 }
 
 /// The name that the pool's NS records give the server `at`, as far as the pool shows it.
-pub(crate) fn name_of<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
+pub fn name_of<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
     let by_address = |at: &HostPort| listed_name(pool, at);
     if let Some(name) = by_address(at) {
         return Some(name);
@@ -99,7 +99,7 @@ pub(crate) fn name_of<'p>(pool: &'p Pool, at: &HostPort) -> Option<&'p Name> {
 
 /// A finding for each name server in the NS records that the pool neither polls nor notifies. There is none if the pool
 /// polls a server without a known name, which may be that one.
-pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
+pub fn not_joined(pool: &Pool) -> Vec<Finding> {
     let polled = || pool.nameservers.iter().map(|server| &server.at);
     let Some(named) = polled().map(|at| name_of(pool, at)).collect::<Option<Vec<_>>>() else {
         return Vec::new();
@@ -127,18 +127,18 @@ pub(crate) fn not_joined(pool: &Pool) -> Vec<Finding> {
 }
 
 /// The command that gives a name server an address. It replaces a CNAME, beside which the API would refuse one.
-pub(crate) fn adding_address(zone: &Name, name: &Name) -> String {
+pub fn adding_address(zone: &Name, name: &Name) -> String {
     suggest("ordain record set {} {} A ADDRESS --replace", &[zone, name])
 }
 
-pub(crate) fn lacks_address(zone: &Name, name: &Name) -> Finding {
+pub fn lacks_address(zone: &Name, name: &Name) -> Finding {
     let problem = format!("the name server {name} has no A or AAAA record in the zone {zone}");
     let command = adding_address(zone, name);
     let fix = format!("have the zone's owner run `{command}`, for an IPv6 address with AAAA");
     Finding::new(Check::NsNames, problem, fix).about(format!("{zone} {name}"))
 }
 
-pub(crate) fn in_deleted_zone(zone: &Name, name: &Name) -> Finding {
+pub fn in_deleted_zone(zone: &Name, name: &Name) -> Finding {
     let problem = format!("the name server {name} has no address, because the zone {zone} is deleted");
     let undelete = suggest("ordain zone undelete {}", &[zone]);
     let check = suggest("ordain zone delegation {}", &[zone]);
@@ -150,7 +150,7 @@ pub(crate) fn in_deleted_zone(zone: &Name, name: &Name) -> Finding {
 }
 
 /// Says how the addresses that a zone has for a name server differ from those that the pool lists, if it has others.
-pub(crate) fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> Option<String> {
+pub fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> Option<String> {
     let list = |all: &BTreeSet<IpAddr>| Vec::from_iter(all.iter().map(IpAddr::to_string)).join(", ");
     (!served.is_subset(listed))
         .then(|| format!("has the address {} in this zone, but is at {}", list(served), list(listed)))
@@ -158,7 +158,7 @@ pub(crate) fn mismatch(served: &BTreeSet<IpAddr>, listed: &BTreeSet<IpAddr>) -> 
 
 /// The remedy for a name server's recordset of this `kind` that has other addresses than the pool's. It deletes the
 /// recordset only if the pool has no such address, because the pool adds none beside the owner's other recordset.
-pub(crate) fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BTreeSet<IpAddr>) -> String {
+pub fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BTreeSet<IpAddr>) -> String {
     let of_kind = listed.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));
     let subject: [&dyn Display; 3] = [zone, name, &kind];
     let right = Vec::from_iter(of_kind.map(|ip| ip as &dyn Display));
@@ -179,11 +179,11 @@ fn former_description(set: &Recordset) -> Option<String> {
 
 /// What a zone has at a name server's name.
 #[derive(Debug)]
-pub(crate) struct Host {
-    pub(crate) name: Name,
-    pub(crate) kinds: Vec<RecordType>,
+pub struct Host {
+    pub name: Name,
+    pub kinds: Vec<RecordType>,
     /// Its A and AAAA recordsets. They may be left out if none of them can be the pool's or empty.
-    pub(crate) sets: Vec<Recordset>,
+    pub sets: Vec<Recordset>,
 }
 
 impl Host {
@@ -207,12 +207,7 @@ impl Host {
     }
 
     /// The writes that give the name the pool's `addresses`, which are `None` if the pool has none for it.
-    pub(crate) fn plan(
-        &self,
-        zone: &Zone,
-        addresses: Option<&BTreeSet<IpAddr>>,
-        now: Timestamp,
-    ) -> Vec<Write> {
+    pub fn plan(&self, zone: &Zone, addresses: Option<&BTreeSet<IpAddr>>, now: Timestamp) -> Vec<Write> {
         let write = |kind: RecordType| {
             let before = self.pools_set(kind).cloned();
             let Some(addresses) = addresses else {
@@ -236,7 +231,7 @@ impl Host {
 
     /// A finding for each of the owner's recordsets that has an address which is not among the pool's `addresses`.
     /// The pool's own recordsets are left out, because they follow the pool.
-    pub(crate) fn outdated(&self, zone: &Name, addresses: &BTreeSet<IpAddr>) -> Vec<Finding> {
+    pub fn outdated(&self, zone: &Name, addresses: &BTreeSet<IpAddr>) -> Vec<Finding> {
         let finding = |set: &Recordset| {
             let served = set.records.iter().filter_map(|text| text.parse().ok()).collect();
             let (name, kind, problem) = (&self.name, set.kind, mismatch(&served, addresses)?);
@@ -253,7 +248,7 @@ impl Host {
     }
 
     /// A sentence for the zone's owner, if resolvers would not find the server under this name.
-    pub(crate) fn warning(&self, addresses: Option<&BTreeSet<IpAddr>>) -> Option<String> {
+    pub fn warning(&self, addresses: Option<&BTreeSet<IpAddr>>) -> Option<String> {
         let records = self.sets.iter().flat_map(|set| &set.records);
         let served: BTreeSet<IpAddr> = records.filter_map(|text| text.parse().ok()).collect();
         let problem = match () {
@@ -270,8 +265,8 @@ impl Host {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::domain::ids::{NameserverId, NsRecordId, PoolId, TargetId};
-    use crate::domain::pool::{Nameserver, NsRecord, Target};
+    use crate::ids::{NameserverId, NsRecordId, PoolId, TargetId};
+    use crate::pool::{Nameserver, NsRecord, Target};
 
     /// A pool with the names ns1 and ns2, at 192.0.2.1 and 192.0.2.2.
     pub(crate) fn pool(driver: &str, polled: &[&str]) -> Pool {

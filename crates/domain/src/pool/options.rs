@@ -10,15 +10,15 @@ const COMMON: [&str; 5] = ["host", "port", "use_catalog", "dnssec", super::owner
 const REST: [&str; 3] = ["timeout", "api_ca_cert", CA_PEM];
 
 /// The options that hold PEM text in place of a file: the trusted certificates, the client's certificate, and its key.
-pub(crate) const CA_PEM: &str = "ca_pem";
-pub(crate) const CERT_PEM: &str = "cert_pem";
+pub const CA_PEM: &str = "ca_pem";
+pub const CERT_PEM: &str = "cert_pem";
 /// The end of this name has the value encrypted and masked.
-pub(crate) const KEY_PEM: &str = "key_pem_secret";
+pub const KEY_PEM: &str = "key_pem_secret";
 /// The value of `api_ca_cert` in Designate's sample file.
-pub(crate) const NO_CA_FILE: &str = "changeme";
+pub const NO_CA_FILE: &str = "changeme";
 
 /// The rndc options of a BIND 9 target. `rndc_bin_path` is accepted for Designate compatibility and ignored.
-pub(crate) const RNDC_OPTIONS: [&str; 9] = [
+pub const RNDC_OPTIONS: [&str; 9] = [
     "rndc_host",
     "rndc_port",
     "rndc_timeout",
@@ -63,7 +63,7 @@ fn known(driver: &str) -> Option<Vec<&'static str>> {
 }
 
 /// Returns a warning for each option of a pool's targets that the driver ignores.
-pub(crate) fn warnings(pool: &str, targets: &[Target]) -> Vec<String> {
+pub fn warnings(pool: &str, targets: &[Target]) -> Vec<String> {
     let mut warnings = Vec::new();
     for target in targets {
         let Some(known) = known(&target.driver) else { continue };

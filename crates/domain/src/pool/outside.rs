@@ -6,14 +6,14 @@
 //! Invariant: such a server need not have every zone, nor answer queries. Neither is a problem.
 
 use super::{Pool, ns_addresses};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::dns::serial::Serial;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
 /// True if a name in the pool's NS records belongs to a server that gets NOTIFY, but not the pool's new zones.
-pub(crate) fn has_name_server(pool: &Pool) -> bool {
+pub fn has_name_server(pool: &Pool) -> bool {
     let is_target = |at: &HostPort| pool.targets.iter().any(|target| target.notify_at() == *at);
     let mut notified = pool.also_notifies.iter().map(|server| &server.at);
     notified.any(|at| !is_target(at) && ns_addresses::listed_name(pool, at).is_some())
@@ -21,7 +21,7 @@ pub(crate) fn has_name_server(pool: &Pool) -> bool {
 
 /// What a server shows of a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shown {
+pub enum Shown {
     Current,
     Behind(Serial),
     /// It is set up for the zone, and has no data of it.
@@ -33,7 +33,7 @@ pub(crate) enum Shown {
 
 /// How a server has answered NOTIFY.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Notified {
+pub enum Notified {
     Accepted,
     /// With the response to the first attempt.
     Refused(String),
@@ -41,7 +41,7 @@ pub(crate) enum Notified {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub enum Trouble {
     Silent,
     Refuses(String),
     MissesNotify,
@@ -50,7 +50,7 @@ pub(crate) enum Trouble {
 }
 
 impl Trouble {
-    pub(crate) fn of(shown: Shown, notified: Notified) -> Option<Self> {
+    pub fn of(shown: Shown, notified: Notified) -> Option<Self> {
         match (shown, notified) {
             (Shown::Silent, Notified::Silent) => Some(Self::Silent),
             (Shown::Absent | Shown::Silent, _) | (Shown::Current, Notified::Accepted | Notified::Silent) => {
@@ -63,7 +63,7 @@ impl Trouble {
         }
     }
 
-    pub(crate) fn finding(&self, server: &HostPort, zone: &Name) -> Finding {
+    pub fn finding(&self, server: &HostPort, zone: &Name) -> Finding {
         const TRANSFERS: &str = "see its log. It must reach a name server of this deployment over TCP, and sign with a \
             transfer key of the zone (`ordain zone transfer-key create`). If it should not have the zone, remove the \
             zone there";
@@ -95,8 +95,8 @@ impl Trouble {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::ids::AlsoNotifyId;
-    use crate::domain::pool::AlsoNotify;
+    use crate::ids::AlsoNotifyId;
+    use crate::pool::AlsoNotify;
 
     #[test]
     fn copy_and_response_decide_the_trouble() {

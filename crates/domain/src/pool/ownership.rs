@@ -10,17 +10,17 @@
 use super::Target;
 
 /// The option of a target that lists further [`sources`], whose zones may be taken over.
-pub(crate) const ADOPT_OPTION: &str = "adopt_from";
+pub const ADOPT_OPTION: &str = "adopt_from";
 /// The option in which a driver gets the sources that its pool had earlier. It is never stored.
-pub(crate) const FORMER_OPTION: &str = "former_sources";
+pub const FORMER_OPTION: &str = "former_sources";
 /// The value of [`ADOPT_OPTION`] that stands for every source.
-pub(crate) const ANY_SOURCE: &str = "any";
+pub const ANY_SOURCE: &str = "any";
 /// The pattern of an NSD target without that option.
-pub(crate) const DEFAULT_NSD_PATTERN: &str = "slave";
+pub const DEFAULT_NSD_PATTERN: &str = "slave";
 
 /// Whose zones a call to a driver may change, besides those of the pool's present and former sources.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Adoption {
+pub enum Adoption {
     OwnOnly,
     /// Those of the sources in [`ADOPT_OPTION`].
     #[default]
@@ -30,19 +30,19 @@ pub(crate) enum Adoption {
 
 /// What a server shows of a secondary zone.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Evidence {
+pub struct Evidence {
     /// The server's own configuration file defines it.
-    pub(crate) is_configured: bool,
+    pub is_configured: bool,
     /// The server does not say whether that is so, and the zone has none of the target's present masters.
-    pub(crate) may_be_configured: bool,
+    pub may_be_configured: bool,
     /// Its settings on the server contain the id of Ordain's zone, as BIND's file name does.
-    pub(crate) is_marked: bool,
+    pub is_marked: bool,
     /// It has a source that the target has now, had earlier, or may adopt from.
-    pub(crate) has_known_source: bool,
+    pub has_known_source: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Owner {
+pub enum Owner {
     Ordain,
     ServerConfiguration,
     OtherMasters,
@@ -50,7 +50,7 @@ pub(crate) enum Owner {
 }
 
 impl Evidence {
-    pub(crate) const fn owner(self) -> Owner {
+    pub const fn owner(self) -> Owner {
         if self.is_configured {
             Owner::ServerConfiguration
         } else if self.is_marked {
@@ -66,7 +66,7 @@ impl Evidence {
 }
 
 /// What the target's driver tells a server to transfer a zone from.
-pub(crate) fn sources(target: &Target) -> Vec<String> {
+pub fn sources(target: &Target) -> Vec<String> {
     let option = |name: &str| target.options.get(name).filter(|text| !text.is_empty()).cloned();
     match target.driver.as_str() {
         "nsd4" => vec![option("pattern").unwrap_or_else(|| DEFAULT_NSD_PATTERN.to_owned())],
@@ -76,12 +76,12 @@ pub(crate) fn sources(target: &Target) -> Vec<String> {
 }
 
 /// The sources in the target's [`ADOPT_OPTION`].
-pub(crate) fn adopted_sources(target: &Target) -> impl Iterator<Item = &str> {
+pub fn adopted_sources(target: &Target) -> impl Iterator<Item = &str> {
     listed_in(target, ADOPT_OPTION)
 }
 
 /// The sources in the target's [`FORMER_OPTION`].
-pub(crate) fn former_sources(target: &Target) -> impl Iterator<Item = &str> {
+pub fn former_sources(target: &Target) -> impl Iterator<Item = &str> {
     listed_in(target, FORMER_OPTION)
 }
 
@@ -91,7 +91,7 @@ fn listed_in<'t>(target: &'t Target, option: &'static str) -> impl Iterator<Item
 }
 
 /// Adds sources to the target's [`ADOPT_OPTION`], except those that it has anyway.
-pub(crate) fn adopt<'s>(target: &mut Target, more: impl IntoIterator<Item = &'s str>) {
+pub fn adopt<'s>(target: &mut Target, more: impl IntoIterator<Item = &'s str>) {
     let own = sources(target);
     let mut listed: Vec<String> = adopted_sources(target).map(str::to_owned).collect();
     listed.extend(more.into_iter().map(str::to_owned).filter(|source| !own.contains(source)));
@@ -101,7 +101,7 @@ pub(crate) fn adopt<'s>(target: &mut Target, more: impl IntoIterator<Item = &'s 
 }
 
 /// Returns the target with an [`ADOPT_OPTION`] that allows exactly what `adoption` does.
-pub(crate) fn with_adoption(target: &Target, adoption: Adoption) -> Target {
+pub fn with_adoption(target: &Target, adoption: Adoption) -> Target {
     let mut changed = target.clone();
     match adoption {
         Adoption::OwnOnly => {

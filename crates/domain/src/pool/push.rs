@@ -4,7 +4,7 @@ use super::Target;
 use super::ownership::{Adoption, adopted_sources};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PushAction {
+pub enum PushAction {
     /// Add the zone, unless it is cached as pushed.
     Ensure,
     /// Like `Ensure`, but asks the target in any case.
@@ -22,21 +22,21 @@ pub(crate) enum PushAction {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct PushPlan {
-    pub(crate) adoption: Adoption,
+pub struct PushPlan {
+    pub adoption: Adoption,
     /// The server is first asked for the zone, because a driver does not tell a zone that it adds from one it adopts.
-    pub(crate) polls_first: bool,
+    pub polls_first: bool,
     /// The worker reports to central if the server had the zone.
-    pub(crate) expects_absence: bool,
+    pub expects_absence: bool,
     /// The worker reports to central if the server lacked the zone.
-    pub(crate) reports_absence: bool,
+    pub reports_absence: bool,
     /// If the server's copy of the zone has a newer serial, the worker leaves that copy alone. This is set where the
     /// command could discard the copy: a removal does, and NSD does when a zone gets another pattern.
-    pub(crate) spares_newer_copy: bool,
+    pub spares_newer_copy: bool,
 }
 
 /// Only a driver that `sends_commands` can tell whether the server had the zone.
-pub(crate) fn plan(action: PushAction, target: &Target, sends_commands: bool) -> PushPlan {
+pub fn plan(action: PushAction, target: &Target, sends_commands: bool) -> PushPlan {
     let expects_absence = sends_commands && matches!(action, PushAction::Create | PushAction::Recreate);
     let is_unserved = matches!(action, PushAction::Remove { was_served: false, .. });
     PushPlan {
@@ -52,8 +52,8 @@ pub(crate) fn plan(action: PushAction, target: &Target, sends_commands: bool) ->
 mod tests {
     use super::PushAction::*;
     use super::*;
-    use crate::domain::ids::TargetId;
-    use crate::domain::pool::ownership::ADOPT_OPTION;
+    use crate::ids::TargetId;
+    use crate::pool::ownership::ADOPT_OPTION;
 
     #[test]
     fn action_and_target_decide_the_steps() {

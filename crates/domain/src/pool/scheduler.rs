@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use super::boolean;
-use crate::domain::dnssec;
-use crate::domain::ids::PoolId;
-use crate::domain::zone::serial_check::OWN_SERIALS_ATTRIBUTE;
+use crate::dnssec;
+use crate::ids::PoolId;
+use crate::zone::serial_check::OWN_SERIALS_ATTRIBUTE;
 
 /// The zone attribute that selects a pool explicitly.
-pub const POOL_ID: &str = "pool_id";
+pub(crate) const POOL_ID: &str = "pool_id";
 
 /// A scheduler filter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

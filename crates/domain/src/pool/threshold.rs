@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::serial::Serial;
+use crate::dns::serial::Serial;
 
 /// The result of polling one name server for a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

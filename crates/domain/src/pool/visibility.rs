@@ -14,19 +14,19 @@ use std::net::{IpAddr, SocketAddr};
 use serde::{Deserialize, Serialize};
 
 use super::ns_addresses;
-use crate::domain::ids::PoolId;
+use crate::ids::PoolId;
 
 /// The list entry that matches every pool.
-pub(crate) const ALL_POOLS: &str = "*";
+pub const ALL_POOLS: &str = "*";
 
 /// True for an attribute that adds a server's addresses to `[mdns] allow_transfer`, such as
 /// `allow_transfer_1: "ns4.example.org. 198.51.100.4"`.
-pub(crate) fn is_transfer_attribute(key: &str) -> bool {
+pub fn is_transfer_attribute(key: &str) -> bool {
     key.starts_with("allow_transfer_")
 }
 
 /// The addresses that a pool's attributes allow to transfer zones.
-pub(crate) fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpAddr> {
+pub fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpAddr> {
     let values = attributes.iter().filter(|(key, _)| is_transfer_attribute(key));
     values.filter_map(|(_, value)| ns_addresses::parse(value)).flat_map(|(_, addresses)| addresses).collect()
 }
@@ -34,7 +34,7 @@ pub(crate) fn secondaries(attributes: &BTreeMap<String, String>) -> BTreeSet<IpA
 /// True if a pool with these name servers asks to be served wherever this mdns is reached: at each address that the
 /// default pool names, and at each listener beyond loopback. An mdns shows a pool on all of them, so a pool that names
 /// only a private address would become public.
-pub(crate) fn names_mdns(
+pub fn names_mdns(
     servers: &[SocketAddr],
     of_default: &[SocketAddr],
     listen: &[SocketAddr],
@@ -56,20 +56,20 @@ fn reaches(server: SocketAddr, listener: SocketAddr, own: &[IpAddr]) -> bool {
 
 /// What decides whether a pool is visible, and to whom it is transferred.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PoolSummary {
-    pub(crate) id: PoolId,
-    pub(crate) name: String,
+pub struct PoolSummary {
+    pub id: PoolId,
+    pub name: String,
     /// The pool has a `native` target, and asks this mdns to serve it. Local copies store this under its former name.
     #[serde(rename = "has_native_target")]
-    pub(crate) names_this_mdns: bool,
+    pub names_this_mdns: bool,
     /// The addresses that the pool allows to transfer zones.
     #[serde(default)]
-    pub(crate) secondaries: BTreeSet<IpAddr>,
+    pub secondaries: BTreeSet<IpAddr>,
 }
 
 /// The pools that exist, and which of them unsigned requests see.
 #[derive(Debug, Clone)]
-pub(crate) struct Visibility {
+pub struct Visibility {
     default: PoolId,
     /// The names or ids in `[mdns] pools`.
     list: Option<Vec<String>>,
@@ -84,7 +84,7 @@ pub(crate) struct Visibility {
 }
 
 impl Visibility {
-    pub(crate) fn new(default: PoolId, list: Option<Vec<String>>, pools: Vec<PoolSummary>) -> Self {
+    pub fn new(default: PoolId, list: Option<Vec<String>>, pools: Vec<PoolSummary>) -> Self {
         let listed = |matches: &dyn Fn(&str) -> bool| {
             Some(list.as_ref()?.iter().position(|entry| entry == ALL_POOLS || matches(entry))? + 1)
         };
@@ -105,17 +105,17 @@ impl Visibility {
     }
 
     /// Shows every pool, and prefers the one with Designate's default id.
-    pub(crate) fn all() -> Self {
+    pub fn all() -> Self {
         Self::new(PoolId::DEFAULT, Some(vec![ALL_POOLS.to_owned()]), Vec::new())
     }
 
     /// The same rule, applied to these pools.
-    pub(crate) fn with_pools(&self, pools: Vec<PoolSummary>) -> Self {
+    pub fn with_pools(&self, pools: Vec<PoolSummary>) -> Self {
         Self::new(self.default, self.list.clone(), pools)
     }
 
     /// `None` for a hidden pool. Among zones of one name, the one with the lowest rank is served.
-    pub(crate) fn rank(&self, pool: PoolId) -> Option<usize> {
+    pub fn rank(&self, pool: PoolId) -> Option<usize> {
         if pool == self.default {
             return self.default_rank;
         }
@@ -123,25 +123,25 @@ impl Visibility {
     }
 
     /// True if a visible pool allows this address to transfer zones.
-    pub(crate) fn is_secondary(&self, address: IpAddr) -> bool {
+    pub fn is_secondary(&self, address: IpAddr) -> bool {
         self.secondaries.contains(&address.to_canonical())
     }
 
-    pub(crate) const fn default_pool(&self) -> PoolId {
+    pub const fn default_pool(&self) -> PoolId {
         self.default
     }
 
-    pub(crate) fn pools(&self) -> &[PoolSummary] {
+    pub fn pools(&self) -> &[PoolSummary] {
         &self.pools
     }
 
     /// True if the pool is hidden only because it is newer than this value, and might be visible.
-    pub(crate) fn is_undecided(&self, pool: PoolId) -> bool {
+    pub fn is_undecided(&self, pool: PoolId) -> bool {
         self.rank(pool).is_none() && !self.ranks.contains_key(&pool)
     }
 
     /// The entries of the list that name no pool.
-    pub(crate) fn unmatched(&self) -> impl Iterator<Item = &str> {
+    pub fn unmatched(&self) -> impl Iterator<Item = &str> {
         let entries = self.list.iter().flatten().map(String::as_str);
         entries.filter(|entry| *entry != ALL_POOLS && !self.pools.iter().any(|pool| pool.is_named_by(entry)))
     }

@@ -23,7 +23,7 @@ pub const MAX_RECORDSET_RECORDS: usize = 100;
 /// Maximum length of a resource's type and id, in bytes.
 const MAX_ID_LEN: usize = 255;
 /// The record types that a handler can write.
-pub const RECORD_TYPES: [RecordType; 6] =
+pub(crate) const RECORD_TYPES: [RecordType; 6] =
     [RecordType::A, RecordType::Aaaa, RecordType::Cname, RecordType::Ptr, RecordType::Sshfp, RecordType::Txt];
 
 /// Identifies the owner of records within a zone.

@@ -8,9 +8,9 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
-use crate::domain::dns::hostname::{MAX_TEXT, parse_host};
-use crate::domain::dns::idna::to_ascii;
-use crate::domain::dns::name::Name;
+use crate::dns::hostname::{MAX_TEXT, parse_host};
+use crate::dns::idna::to_ascii;
+use crate::dns::name::Name;
 
 /// Maximum characters of a field's value that an error quotes.
 const MAX_QUOTED: usize = 80;

@@ -11,7 +11,7 @@ use std::str::Chars;
 
 use fancy_regex::{Regex, RegexBuilder};
 
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// Maximum size of a compiled pattern, in bytes.
 const SIZE_LIMIT: usize = 1 << 20;

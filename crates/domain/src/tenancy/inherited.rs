@@ -4,14 +4,14 @@ use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{ProjectId, ShareId};
+use crate::ids::{ProjectId, ShareId};
 
 /// A zone with more shares cannot be transferred, which bounds what a request stores and a list returns.
-pub(crate) const MAX_SHARES: usize = 1000;
+pub const MAX_SHARES: usize = 1000;
 
 /// What other parties hold of a zone at one time. It is stored as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Inherited {
+pub struct Inherited {
     pub shares: Vec<InheritedShare>,
     /// The data of the DNSKEY records of another signer.
     pub extra_dnskeys: Vec<String>,
@@ -23,7 +23,7 @@ pub(crate) struct Inherited {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct InheritedShare {
+pub struct InheritedShare {
     pub id: ShareId,
     /// `None` if the caller may not know it.
     pub target_project_id: Option<ProjectId>,
@@ -31,7 +31,7 @@ pub(crate) struct InheritedShare {
 
 impl Inherited {
     /// Whether `offered` names every project, key, zone and master of this.
-    pub(crate) fn is_within(&self, offered: &Self) -> bool {
+    pub fn is_within(&self, offered: &Self) -> bool {
         let projects: HashSet<_> = offered.shares.iter().map(|share| &share.target_project_id).collect();
         let zones: HashSet<_> = offered.foreign_zones.iter().collect();
         self.foreign_zones.iter().all(|zone| zones.contains(zone))
@@ -43,7 +43,7 @@ impl Inherited {
                 .is_none_or(|named| self.masters.iter().flatten().all(|master| named.contains(master)))
     }
 
-    pub(crate) fn hide_projects(&mut self) {
+    pub fn hide_projects(&mut self) {
         for share in &mut self.shares {
             share.target_project_id = None;
         }

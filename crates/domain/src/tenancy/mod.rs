@@ -2,9 +2,9 @@
 
 pub mod blacklist;
 pub mod blacklist_entry;
-pub(crate) mod inherited;
+pub mod inherited;
 pub mod ownership_transfer;
 pub mod quota;
-pub(crate) mod record_bytes;
+pub mod record_bytes;
 pub mod share;
 pub mod tld;

@@ -5,9 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq as _;
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use crate::time::Timestamp;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TransferStatus {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
+use crate::dns::name::Name;
+use crate::ids::ZoneId;
 
 /// The effective limits of a project, with defaults applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,23 +22,22 @@ pub struct Quotas {
 
 /// What a project uses of its quotas. For a limit on each zone, that is its largest zone, if it has any.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Usage {
-    pub(crate) zones: u64,
-    pub(crate) recordsets: Option<ZoneUsage>,
-    pub(crate) records: Option<ZoneUsage>,
-    pub(crate) export: Option<ZoneUsage>,
+pub struct Usage {
+    pub zones: u64,
+    pub recordsets: Option<ZoneUsage>,
+    pub records: Option<ZoneUsage>,
+    pub export: Option<ZoneUsage>,
 }
 
 /// What one zone uses of one quota.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ZoneUsage {
-    pub(crate) id: ZoneId,
-    pub(crate) name: Name,
-    pub(crate) used: u64,
+pub struct ZoneUsage {
+    pub id: ZoneId,
+    pub name: Name,
+    pub used: u64,
 }
 
 /// The end of every quota error.
-#[doc(hidden)]
 pub const HOW_TO_RAISE: &str = "An administrator can raise a project's quota with `ordain quota set`, or the default in [central.quotas].";
 
 /// The quota configuration of a deployment.
@@ -140,7 +139,7 @@ impl Quotas {
     }
 
     /// Sentences that state the limits of these resources, and how to raise them.
-    pub(crate) fn advice(&self, resources: &[Resource]) -> String {
+    pub fn advice(&self, resources: &[Resource]) -> String {
         let limits: Vec<_> =
             resources.iter().map(|one| format!("{} {}", self.limit(*one), one.unit())).collect();
         format!("The limit is {}. {HOW_TO_RAISE}", limits.join(" and "))

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{ProjectId, ShareId, ZoneId};
-use crate::domain::time::Timestamp;
+use crate::ids::{ProjectId, ShareId, ZoneId};
+use crate::time::Timestamp;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Share {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::TldId;
-use crate::domain::time::Timestamp;
+use crate::ids::TldId;
+use crate::time::Timestamp;
 
 /// An allowed TLD, such as `org` or `co.uk`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

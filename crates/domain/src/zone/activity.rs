@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::edit_id::EditId;
 use super::generation::Generation;
 use super::history::{Author, ChangedSet};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::ids::ZoneId;
+use crate::time::Timestamp;
 
 /// What a change did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum ChangeKind {
+pub enum ChangeKind {
     Records,
     /// The zone's own fields, its signing, or recordsets that the service manages.
     Settings,
@@ -24,10 +24,9 @@ pub(crate) enum ChangeKind {
 }
 
 impl ChangeKind {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Records, Self::Settings, Self::Created, Self::Deleted, Self::Undeleted];
+    pub const ALL: [Self; 5] = [Self::Records, Self::Settings, Self::Created, Self::Deleted, Self::Undeleted];
 
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Records => "records",
             Self::Settings => "settings",
@@ -40,15 +39,15 @@ impl ChangeKind {
 
 /// A change's place in the list, which is sorted by these fields. Many changes can have the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Position {
-    pub(crate) at: Timestamp,
-    pub(crate) zone_id: ZoneId,
-    pub(crate) generation: Generation,
+pub struct Position {
+    pub at: Timestamp,
+    pub zone_id: ZoneId,
+    pub generation: Generation,
 }
 
 impl Position {
     /// Reads what `Display` prints.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(3, '_');
         Some(Self {
             at: Timestamp::from_micros(parts.next()?.parse().ok()?),
@@ -65,14 +64,14 @@ impl fmt::Display for Position {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Change {
-    pub(crate) position: Position,
-    pub(crate) zone_name: Name,
-    pub(crate) is_zone_deleted: bool,
-    pub(crate) author: Author,
-    pub(crate) kind: ChangeKind,
+pub struct Change {
+    pub position: Position,
+    pub zone_name: Name,
+    pub is_zone_deleted: bool,
+    pub author: Author,
+    pub kind: ChangeKind,
     /// For [`ChangeKind::Records`], only those that users manage.
-    pub(crate) sets: Vec<ChangedSet>,
+    pub sets: Vec<ChangedSet>,
 }
 
 impl Change {
@@ -81,7 +80,7 @@ impl Change {
     }
 
     /// Whether this change wrote only recordsets that `other` wrote, as an undo or a redo of that does.
-    pub(crate) fn is_within(&self, other: &Self) -> bool {
+    pub fn is_within(&self, other: &Self) -> bool {
         let written: HashSet<_> = other.sets.iter().map(|set| (&set.name, set.kind)).collect();
         self.is_undoable() && self.sets.iter().all(|set| written.contains(&(&set.name, set.kind)))
     }
@@ -89,31 +88,31 @@ impl Change {
 
 /// Which changes to list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Selection {
+pub struct Selection {
     /// Only this zone's, in the order of their generations.
-    pub(crate) zone_id: Option<ZoneId>,
-    pub(crate) generation: Option<Generation>,
+    pub zone_id: Option<ZoneId>,
+    pub generation: Option<Generation>,
     /// A user's id, or the name of a token or an update key.
-    pub(crate) user: Option<String>,
+    pub user: Option<String>,
     /// The name of one of the change's recordsets, in which `*` matches any characters.
-    pub(crate) name: Option<String>,
-    pub(crate) since: Option<Timestamp>,
+    pub name: Option<String>,
+    pub since: Option<Timestamp>,
     /// The end of the previous page.
-    pub(crate) after: Option<Position>,
-    pub(crate) limit: u64,
+    pub after: Option<Position>,
+    pub limit: u64,
 }
 
 /// Narrows a [`Selection`], whose layout on the wire is fixed, by how the changes were made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OriginFilter {
-    pub(crate) edit: Option<EditId>,
-    pub(crate) without_update_keys: bool,
+pub struct OriginFilter {
+    pub edit: Option<EditId>,
+    pub without_update_keys: bool,
 }
 
 /// Changes, newest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Changes {
-    pub(crate) items: Vec<Change>,
+pub struct Changes {
+    pub items: Vec<Change>,
     /// `None` on the last page.
-    pub(crate) next: Option<Position>,
+    pub next: Option<Position>,
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::generation::Generation;
 use super::{Zone, ZoneKind};
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// The batch window of one zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use super::Zone;
 use super::recordset::Recordset;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::RecordsetId;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::ids::RecordsetId;
 
 /// A write with more items than this, or a dynamic update with more records, is large: it shares no transaction, and
 /// waits for the other large ones of its project.
-pub(crate) const MAX_SMALL_ITEMS: usize = 50;
+pub const MAX_SMALL_ITEMS: usize = 50;
 /// The results after the one whose records reach this size have no records, so that a reply fits into a message.
 const MAX_RESULT_BYTES: usize = 8 << 20;
 
 /// The number of items up to and including the one with which their sizes reach `budget`.
-pub(crate) fn fitting(sizes: impl Iterator<Item = usize>, budget: usize) -> usize {
+pub fn fitting(sizes: impl Iterator<Item = usize>, budget: usize) -> usize {
     let mut total: usize = 0;
     let has_room = |size: &usize| {
         let before = total;
@@ -137,7 +137,7 @@ pub struct Applied {
 
 impl Applied {
     /// Leaves out the records beyond [`MAX_RESULT_BYTES`].
-    pub(crate) fn bounded(zone: Zone, dry_run: bool, effects: Vec<ItemOutcome>) -> Self {
+    pub fn bounded(zone: Zone, dry_run: bool, effects: Vec<ItemOutcome>) -> Self {
         let mut applied = Self { zone, dry_run, effects };
         let complete = applied.complete_results();
         for one in applied.effects.iter_mut().skip(complete) {
@@ -148,7 +148,7 @@ impl Applied {
 
     /// The number of leading results that have their records. Only changed recordsets count towards the size, so
     /// [`Self::changes_anything`] stays right. The request's own size limits the others.
-    pub(crate) fn complete_results(&self) -> usize {
+    pub fn complete_results(&self) -> usize {
         let size = |one: &ItemOutcome| -> usize {
             if one.changes_zone() { one.recordset.records.iter().map(String::len).sum() } else { 0 }
         };

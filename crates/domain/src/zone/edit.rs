@@ -11,32 +11,32 @@ use super::ownership::with_source_after_write;
 use super::recordset::Recordset;
 use super::status::{Action, Status};
 use super::{Zone, ZoneKind};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::time::Timestamp;
+use crate::dns::record_type::RecordType;
+use crate::time::Timestamp;
 
 #[cfg(test)]
 pub(super) mod tests;
 
 /// Whether this is a primary zone's apex NS set, which the pool manages even after a privileged user deleted it.
-pub(crate) fn is_pool_ns(zone: &Zone, set: &Recordset) -> bool {
+pub fn is_pool_ns(zone: &Zone, set: &Recordset) -> bool {
     zone.kind == ZoneKind::Primary && set.kind == RecordType::Ns && set.name == zone.name
 }
 
 /// The counters of a zone that quotas limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Counts {
-    pub(crate) recordsets: u64,
+pub struct Counts {
+    pub recordsets: u64,
     /// Unmanaged records only.
-    pub(crate) records: u64,
+    pub records: u64,
 }
 
 impl Counts {
-    pub(crate) const fn of(zone: &Zone) -> Self {
+    pub const fn of(zone: &Zone) -> Self {
         Self { recordsets: zone.recordset_count, records: zone.record_count }
     }
 
     /// The counters after a write.
-    pub(crate) fn with(self, before: Option<&Recordset>, after: Option<&Recordset>) -> Self {
+    pub fn with(self, before: Option<&Recordset>, after: Option<&Recordset>) -> Self {
         let sets = |set: Option<&Recordset>| u64::from(set.is_some());
         let records = |set: Option<&Recordset>| {
             set.filter(|set| !set.managed).map_or(0, |set| set.records.len() as u64)
@@ -49,7 +49,7 @@ impl Counts {
 }
 
 /// Whether a write must be published. Every update is, even with the same data.
-pub(crate) fn needs_generation(before: Option<&Recordset>, after: Option<&Recordset>) -> bool {
+pub fn needs_generation(before: Option<&Recordset>, after: Option<&Recordset>) -> bool {
     match (before, after) {
         (Some(_), Some(_)) => true,
         _ => before.or(after).is_some_and(|set| !set.records.is_empty()),
@@ -57,7 +57,7 @@ pub(crate) fn needs_generation(before: Option<&Recordset>, after: Option<&Record
 }
 
 /// The journal entry for a write; `None` if the served data is unchanged.
-pub(crate) fn journal_entry(
+pub fn journal_entry(
     generation: Generation,
     before: Option<&Recordset>,
     after: Option<&Recordset>,
@@ -78,7 +78,7 @@ pub(crate) fn journal_entry(
 }
 
 /// Returns `after` as it is written in the zone's newest generation, with its source, action and status.
-pub(crate) fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset) -> Recordset {
+pub fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset) -> Recordset {
     let change = match before {
         None => Action::Create,
         // It is still being created, together with the zone.
@@ -91,7 +91,7 @@ pub(crate) fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset)
 }
 
 /// Returns the last state of a deleted recordset, as responses and notifications show it.
-pub(crate) fn deleted(set: Recordset, now: Timestamp) -> Recordset {
+pub fn deleted(set: Recordset, now: Timestamp) -> Recordset {
     let (action, status) = match set.records.is_empty() {
         true => (Action::None, Status::Active),
         false => (Action::Delete, Status::Pending),

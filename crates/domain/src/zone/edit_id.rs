@@ -14,15 +14,14 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::domain::ids::RequestId;
-use crate::domain::rng;
+use crate::ids::RequestId;
+use crate::rng;
 
 /// The last three digits count the undos since the original edit.
 const UNDOS: u64 = 0xfff;
 
 /// Fifteen hexadecimal digits, of which the first twelve are random.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct EditId(u64);
 
 impl EditId {
@@ -37,24 +36,24 @@ impl EditId {
         Self((self.0 & !UNDOS) | (self.0.wrapping_add(1) & UNDOS))
     }
 
-    pub(crate) const fn is_undo(self) -> bool {
+    pub const fn is_undo(self) -> bool {
         self.0 & UNDOS != 0
     }
 
     /// A new id for one of the edit's requests.
-    pub(crate) fn new_request(self) -> RequestId {
+    pub fn new_request(self) -> RequestId {
         let (_, random) = RequestId::random().uuid().as_u64_pair();
         RequestId::of(Uuid::from_u64_pair(self.first_half(), random))
     }
 
     /// The text with which the ids of the edit's requests start.
-    pub(crate) fn request_prefix(self) -> String {
+    pub fn request_prefix(self) -> String {
         let half = self.first_half();
         format!("req-{:08x}-{:04x}-{:04x}-", half >> 32, (half >> 16) & 0xffff, half & 0xffff)
     }
 
     /// The edit of the request with this id, if it has one.
-    pub(crate) fn of_request(request: &str) -> Option<Self> {
+    pub fn of_request(request: &str) -> Option<Self> {
         let (half, _) = Uuid::parse_str(request.strip_prefix("req-")?).ok()?.as_u64_pair();
         let edit = Self(((half >> 4) & !UNDOS) | (half & UNDOS));
         (edit.first_half() == half).then_some(edit)

@@ -6,30 +6,30 @@
 
 use std::time::Duration;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::soa;
-use crate::domain::pool::Pool;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::soa;
+use crate::pool::Pool;
+use crate::time::Timestamp;
 
 /// Per zone.
-pub(crate) const MAX_EXTRA_NS: usize = 8;
+pub const MAX_EXTRA_NS: usize = 8;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ExtraNs {
-    pub(crate) hosts: Vec<Name>,
+pub struct ExtraNs {
+    pub hosts: Vec<Name>,
     /// Until then, a server may hold a copy of the zone with a longer expire time than the present one.
-    pub(crate) old_copies_until: Timestamp,
+    pub old_copies_until: Timestamp,
 }
 
 impl ExtraNs {
     /// The data of the zone's apex NS records in `pool`.
-    pub(crate) fn records(&self, pool: &Pool) -> Vec<String> {
+    pub fn records(&self, pool: &Pool) -> Vec<String> {
         let own = self.hosts.iter().filter(|host| !is_of_pool(host, pool));
         soa::ns_records(pool).into_iter().chain(own.map(Name::to_string)).collect()
     }
 
     /// Checks a list that is to replace this one. A name that the pool has taken on since it was added may stay.
-    pub(crate) fn check(&self, wanted: &[Name], pool: &Pool) -> Result<(), String> {
+    pub fn check(&self, wanted: &[Name], pool: &Pool) -> Result<(), String> {
         for (at, host) in wanted.iter().enumerate() {
             if wanted.iter().take(at).any(|earlier| earlier == host) {
                 return Err(format!("{host} is in the list twice"));
@@ -48,12 +48,12 @@ impl ExtraNs {
     }
 
     /// Records that the SOA expire time, which was `expire`, is being lowered.
-    pub(crate) fn outlast(&mut self, expire: u32, now: Timestamp) {
+    pub fn outlast(&mut self, expire: u32, now: Timestamp) {
         self.old_copies_until = self.old_copies_until.max(now.plus(Duration::from_secs(expire.into())));
     }
 
     /// How long one of the servers may go on answering from a version that is replaced at `now`.
-    pub(crate) fn max_lag(&self, expire: u32, now: Timestamp) -> Duration {
+    pub fn max_lag(&self, expire: u32, now: Timestamp) -> Duration {
         match self.hosts.is_empty() {
             true => Duration::ZERO,
             false => Duration::from_secs(expire.into()).max(self.old_copies_until.since(now)),

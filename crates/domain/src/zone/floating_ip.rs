@@ -9,9 +9,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use serde::{Deserialize, Serialize};
 
 use super::status::{Action, Status};
-use crate::domain::dns::name::{Name, NameError};
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{FloatingIpId, ZoneId};
+use crate::dns::name::{Name, NameError};
+use crate::dns::ttl::Ttl;
+use crate::ids::{FloatingIpId, ZoneId};
 
 /// Labels of an IPv4 reverse name below its zone.
 const V4_HOST_LABELS: usize = 1;

@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 use super::delta::RrSet;
 use super::edit_id::EditId;
 use super::generation::Generation;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ProjectId;
-use crate::domain::page::Direction;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::serial::Serial;
+use crate::ids::ProjectId;
+use crate::page::Direction;
+use crate::time::Timestamp;
 
 /// Maximum changes per page.
 pub const MOST: u64 = 10_000;
 /// The user id of a change by an update key is this, followed by the key's name.
-pub(crate) const UPDATE_KEY_PREFIX: &str = "update-key:";
+pub const UPDATE_KEY_PREFIX: &str = "update-key:";
 
 /// The origin of a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub struct Author {
 }
 
 impl Author {
-    pub(crate) fn edit(&self) -> Option<EditId> {
+    pub fn edit(&self) -> Option<EditId> {
         EditId::of_request(self.request.as_deref()?)
     }
 }
@@ -64,7 +64,7 @@ pub struct ChangedSet {
 
 /// True if these are the first recordsets of a change that was too large to load. They then have empty lists of
 /// records, which the journal never stores.
-pub(crate) fn is_shortened(sets: &[ChangedSet]) -> bool {
+pub fn is_shortened(sets: &[ChangedSet]) -> bool {
     !sets.is_empty()
         && sets.iter().flat_map(|set| set.before.iter().chain(&set.after)).all(|side| side.records.is_empty())
 }

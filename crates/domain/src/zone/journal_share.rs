@@ -14,25 +14,25 @@
 use std::ops::AddAssign;
 
 use super::generation::Generation;
-use crate::domain::ids::ZoneId;
+use crate::ids::ZoneId;
 
 /// A project's oversize may be one part in this many of the journal's limit, which by default is 122 MiB.
 const OVERSIZE_RATIO: u64 = 16;
 /// In KiB. A low limit on the journal still leaves a project some large changes.
 const MIN_OVERSIZE_LIMIT: u64 = 32 << 10;
 /// The [growth](Usage::growth) after which the journal is trimmed early: 100 000 entries, or 12 MiB of oversize.
-pub(crate) const GROWTH_BETWEEN_TRIMS: u64 = 100_000;
+pub const GROWTH_BETWEEN_TRIMS: u64 = 100_000;
 
 /// The size of some journal entries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
-    pub(crate) entries: u64,
+pub struct Usage {
+    pub entries: u64,
     /// With each entry rounded up.
-    pub(crate) kib: u64,
+    pub kib: u64,
 }
 
 impl Usage {
-    pub(crate) const fn of_entry(bytes: u64) -> Self {
+    pub const fn of_entry(bytes: u64) -> Self {
         Self { entries: 1, kib: bytes.div_ceil(1024) }
     }
 
@@ -41,7 +41,7 @@ impl Usage {
     }
 
     /// How much closer these entries bring the next trim. Oversize weighs more, because its limit is lower.
-    pub(crate) const fn growth(self) -> u64 {
+    pub const fn growth(self) -> u64 {
         self.entries + 8 * self.oversize()
     }
 }
@@ -55,10 +55,10 @@ impl AddAssign for Usage {
 
 /// What one zone has in the journal.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ZoneUsage {
-    pub(crate) zone: ZoneId,
-    pub(crate) oldest: Generation,
-    pub(crate) usage: Usage,
+pub struct ZoneUsage {
+    pub zone: ZoneId,
+    pub oldest: Generation,
+    pub usage: Usage,
 }
 
 /// What a limit counts.
@@ -83,21 +83,21 @@ impl Measure {
 
 /// What a zone must lose, starting with its generation `oldest`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Excess {
-    pub(crate) zone: ZoneId,
-    pub(crate) oldest: Generation,
-    pub(crate) kib: u64,
+pub struct Excess {
+    pub zone: ZoneId,
+    pub oldest: Generation,
+    pub kib: u64,
     measure: Measure,
 }
 
 impl Excess {
     /// The KiB that are still too many once `removed` is gone.
-    pub(crate) const fn left_after(&self, removed: Usage) -> u64 {
+    pub const fn left_after(&self, removed: Usage) -> u64 {
         self.kib.saturating_sub(self.measure.of(removed))
     }
 
     /// The most entries that it can take to make up this excess.
-    pub(crate) const fn max_entries(&self) -> u64 {
+    pub const fn max_entries(&self) -> u64 {
         match self.measure {
             Measure::Size => self.kib,
             Measure::Oversize => u64::MAX,
@@ -105,20 +105,20 @@ impl Excess {
     }
 
     /// The excess that is left after a trim, if any.
-    pub(crate) fn after_trim(self, removed: Usage, oldest: Generation) -> Option<Self> {
+    pub fn after_trim(self, removed: Usage, oldest: Generation) -> Option<Self> {
         Some(Self { kib: self.left_after(removed), oldest, ..self }).filter(|left| left.kib > 0)
     }
 }
 
 /// What the zones of the projects with too much oversize must lose. `projects` has the zones of each project.
-pub(crate) fn oversize_excess(projects: &[Vec<ZoneUsage>], journal_limit: u64) -> Vec<Excess> {
+pub fn oversize_excess(projects: &[Vec<ZoneUsage>], journal_limit: u64) -> Vec<Excess> {
     let limit = (journal_limit / OVERSIZE_RATIO).max(MIN_OVERSIZE_LIMIT);
     let over = projects.iter().filter(|zones| Measure::Oversize.total(zones) > limit);
     over.flat_map(|zones| beyond_share(zones, Measure::Oversize, with_margin(limit))).collect()
 }
 
 /// What each zone must lose if the whole journal is over its limit.
-pub(crate) fn size_excess(projects: &[Vec<ZoneUsage>], limit: u64) -> Vec<Excess> {
+pub fn size_excess(projects: &[Vec<ZoneUsage>], limit: u64) -> Vec<Excess> {
     if projects.iter().map(|zones| Measure::Size.total(zones)).sum::<u64>() <= limit {
         return Vec::new();
     }

@@ -10,11 +10,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
 
 /// Looks up the recordsets of a zone by their owner. One without records does not exist.
-pub(crate) trait Owners {
+pub trait Owners {
     fn exists(&self, name: &Name) -> bool;
     fn has(&self, name: &Name, kind: RecordType) -> bool;
     /// Whether a hosted zone below this one has the name.
@@ -23,7 +23,7 @@ pub(crate) trait Owners {
 
 /// What answers for a name.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Located {
+pub enum Located {
     /// The recordsets of this owner, which is the name itself or a wildcard.
     Owner(Name),
     Cut(Cut),
@@ -32,7 +32,7 @@ pub(crate) enum Located {
 
 /// A name at which the zone stops answering.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Cut {
+pub enum Cut {
     Delegation(Name),
     Dname(Name),
     /// A hosted zone that has no NS records here.
@@ -40,7 +40,7 @@ pub(crate) enum Cut {
 }
 
 /// Looks up a name at or below `apex`.
-pub(crate) fn locate(apex: &Name, name: &Name, owners: &dyn Owners) -> Located {
+pub fn locate(apex: &Name, name: &Name, owners: &dyn Owners) -> Located {
     if let Some(cut) = cut(apex, name, owners) {
         return Located::Cut(cut);
     }
@@ -59,7 +59,7 @@ pub(crate) fn locate(apex: &Name, name: &Name, owners: &dyn Owners) -> Located {
 }
 
 /// The highest cut that applies to a name.
-pub(crate) fn cut(apex: &Name, name: &Name, owners: &dyn Owners) -> Option<Cut> {
+pub fn cut(apex: &Name, name: &Name, owners: &dyn Owners) -> Option<Cut> {
     path(apex, name).into_iter().rev().find_map(|above| {
         if above != *apex && owners.has(&above, RecordType::Ns) {
             Some(Cut::Delegation(above))
@@ -72,7 +72,7 @@ pub(crate) fn cut(apex: &Name, name: &Name, owners: &dyn Owners) -> Option<Cut> 
 }
 
 /// All names that the lookup of `name` may ask for.
-pub(crate) fn needed_names(apex: &Name, name: &Name) -> Vec<Name> {
+pub fn needed_names(apex: &Name, name: &Name) -> Vec<Name> {
     let path = path(apex, name);
     path.iter().skip(1).filter_map(wildcard_below).chain(path.iter().cloned()).collect()
 }
@@ -88,9 +88,9 @@ pub(super) fn wildcard_below(parent: &Name) -> Option<Name> {
 
 /// What a zone has at the [`needed_names`] of one lookup.
 #[derive(Debug, Default)]
-pub(crate) struct PathOwners {
-    pub(crate) kinds: HashMap<Name, HashSet<RecordType>>,
-    pub(crate) child_zones: HashSet<Name>,
+pub struct PathOwners {
+    pub kinds: HashMap<Name, HashSet<RecordType>>,
+    pub child_zones: HashSet<Name>,
 }
 
 impl Owners for PathOwners {

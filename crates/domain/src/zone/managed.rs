@@ -11,24 +11,24 @@ use std::collections::BTreeMap;
 
 use super::Zone;
 use super::recordset::Recordset;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::time::Timestamp;
 
 /// A recordset as its source wants it. Without records, it should not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wanted {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) ttl: Option<Ttl>,
-    pub(crate) records: Vec<String>,
-    pub(crate) mode: Mode,
+pub struct Wanted {
+    pub name: Name,
+    pub kind: RecordType,
+    pub ttl: Option<Ttl>,
+    pub records: Vec<String>,
+    pub mode: Mode,
 }
 
 /// How a source treats the recordset that is stored at the name and type.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub enum Mode {
     /// A user's recordset stays as it is.
     Maintain,
     /// A user's recordset is replaced.
@@ -41,21 +41,21 @@ pub(crate) enum Mode {
 
 impl Wanted {
     /// A maintained recordset with the zone's TTL.
-    pub(crate) const fn new(name: Name, kind: RecordType, records: Vec<String>) -> Self {
+    pub const fn new(name: Name, kind: RecordType, records: Vec<String>) -> Self {
         Self { name, kind, ttl: None, records, mode: Mode::Maintain }
     }
 }
 
 /// One write of a [`plan`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Write {
-    pub(crate) before: Option<Recordset>,
-    pub(crate) after: Option<Recordset>,
+pub struct Write {
+    pub before: Option<Recordset>,
+    pub after: Option<Recordset>,
 }
 
 /// Returns the writes, deletions first. `stored` has the recordsets at every wanted name and type, and any others that
 /// the source is responsible for: those are deleted if they are managed.
-pub(crate) fn plan(zone: &Zone, stored: Vec<Recordset>, wanted: Vec<Wanted>, now: Timestamp) -> Vec<Write> {
+pub fn plan(zone: &Zone, stored: Vec<Recordset>, wanted: Vec<Wanted>, now: Timestamp) -> Vec<Write> {
     let mut surplus: BTreeMap<_, _> =
         stored.into_iter().map(|set| ((set.name.key(), set.kind.to_string()), set)).collect();
     let mut puts = Vec::new();
@@ -84,7 +84,7 @@ pub(crate) fn plan(zone: &Zone, stored: Vec<Recordset>, wanted: Vec<Wanted>, now
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::zone::edit::tests::zone;
+    use crate::zone::edit::tests::zone;
 
     fn wanted(label: &str, data: &[&str], mode: Mode) -> Wanted {
         let name = Name::parse(&format!("{label}.example.org.")).unwrap();

@@ -10,14 +10,14 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::check::spf;
-use crate::domain::dns::idna::from_typed;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, SvcKey, Svcb, Text};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::idna::from_typed;
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, SvcKey, Svcb, Text};
+use crate::dns::record_type::RecordType;
 
 /// What a record points to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Mention {
+pub enum Mention {
     Address(IpAddr),
     Host(Name),
     /// An SPF term for several addresses.
@@ -26,7 +26,7 @@ pub(crate) enum Mention {
 
 /// How a record has a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Match {
+pub enum Match {
     /// Only as one of a network's addresses.
     InNetwork,
     Exact,
@@ -68,7 +68,7 @@ type Substitute<'a> = dyn FnMut(Role, &Mention) -> Option<Mention> + 'a;
 
 impl Mention {
     /// Reads an address, or a full host name with or without its final dot.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         if let Ok(address) = text.parse() {
             return Ok(Self::Address(address));
         }
@@ -89,7 +89,7 @@ impl Mention {
     }
 
     /// Whether `other` can stand wherever this value does.
-    pub(crate) const fn is_like(&self, other: &Self) -> bool {
+    pub const fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Address(one), Self::Address(other)) => one.is_ipv4() == other.is_ipv4(),
             (Self::Host(_), Self::Host(_)) => true,
@@ -97,12 +97,12 @@ impl Mention {
         }
     }
 
-    pub(crate) fn find_in(&self, data: &RData) -> Option<Match> {
+    pub fn find_in(&self, data: &RData) -> Option<Match> {
         mentions(data).iter().filter_map(|(_, seen)| self.matches(seen)).max()
     }
 
     /// How the value `seen` in a record stands for this one.
-    pub(crate) fn matches(&self, seen: &Self) -> Option<Match> {
+    pub fn matches(&self, seen: &Self) -> Option<Match> {
         match (seen, self) {
             (Self::Network(network), Self::Address(address)) => {
                 network.contains(address).then_some(Match::InNetwork)

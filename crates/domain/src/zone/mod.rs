@@ -3,42 +3,41 @@
 //! Invariants: names preserve case but compare case-insensitively; `progress` changes only through the transitions of
 //! [`Progress`].
 
-pub(crate) mod activity;
-pub(crate) mod alias;
+pub mod activity;
+pub mod alias;
 pub(crate) mod batch_window;
 pub mod changeset;
-pub(crate) mod check;
-pub(crate) mod delegation;
-pub(crate) mod deleted;
+pub mod check;
+pub mod delegation;
+pub mod deleted;
 pub mod delta;
-pub(crate) mod edit;
-#[doc(hidden)]
+pub mod edit;
 pub mod edit_id;
-pub(crate) mod extra_ns;
-pub(crate) mod file_plan;
+pub mod extra_ns;
+pub mod file_plan;
 pub mod floating_ip;
 pub mod generation;
 pub mod history;
-pub(crate) mod journal_share;
-pub(crate) mod lookup;
-pub(crate) mod managed;
-pub(crate) mod mention;
-pub(crate) mod occlusion;
-pub(crate) mod ownership;
-pub(crate) mod parent;
-pub(crate) mod powerdns;
+pub mod journal_share;
+pub mod lookup;
+pub mod managed;
+pub mod mention;
+pub mod occlusion;
+pub mod ownership;
+pub mod parent;
+pub mod powerdns;
 pub mod problem;
-pub(crate) mod publication;
-pub(crate) mod publishing;
+pub mod publication;
+pub mod publishing;
 mod record_list;
 pub mod record_rules;
 pub mod recordset;
 pub mod recordset_rules;
-pub(crate) mod refresh_due;
-pub(crate) mod serial_check;
+pub mod refresh_due;
+pub mod serial_check;
 pub mod status;
 pub mod task;
-pub(crate) mod timers;
+pub mod timers;
 pub mod typed;
 pub mod update;
 
@@ -151,7 +150,7 @@ pub struct ZoneChanges {
 }
 
 /// A number of zones for a message: `1 zone` or `2 zones`.
-pub(crate) fn count_text(count: impl std::fmt::Display) -> String {
+pub fn count_text(count: impl std::fmt::Display) -> String {
     let count = count.to_string();
     format!("{count} {}", if count == "1" { "zone" } else { "zones" })
 }

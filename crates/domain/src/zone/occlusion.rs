@@ -11,16 +11,16 @@ use std::collections::{HashMap, HashSet};
 use thiserror::Error;
 
 use super::recordset::Recordset;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ProjectId;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::ids::ProjectId;
 
 #[cfg(test)]
 mod tests;
 
 /// Why a recordset may not get records.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub(crate) enum Conflict {
+pub enum Conflict {
     #[error("No records may be below the DNAME record at {0}")]
     BelowDname(Name),
     #[error("DNAME and NS records may share a name only at the zone apex")]
@@ -39,22 +39,22 @@ pub(crate) enum Conflict {
 
 /// A recordset that has records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Served {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) project: Option<ProjectId>,
+pub struct Served {
+    pub name: Name,
+    pub kind: RecordType,
+    pub project: Option<ProjectId>,
 }
 
 /// The DNAME records and delegations of a zone, or of the part of it that matters.
 #[derive(Debug, Default)]
-pub(crate) struct Cuts {
+pub struct Cuts {
     dnames: HashSet<Name>,
     delegations: HashSet<Name>,
 }
 
 impl Cuts {
     /// Notes a recordset that has records. Other types, and the apex NS recordset, are ignored.
-    pub(crate) fn insert(&mut self, apex: &Name, name: &Name, kind: RecordType) {
+    pub fn insert(&mut self, apex: &Name, name: &Name, kind: RecordType) {
         if kind == RecordType::DNAME {
             self.dnames.insert(name.clone());
         } else if kind == RecordType::Ns && name != apex {
@@ -62,7 +62,7 @@ impl Cuts {
         }
     }
 
-    pub(crate) fn remove(&mut self, name: &Name, kind: RecordType) {
+    pub fn remove(&mut self, name: &Name, kind: RecordType) {
         if kind == RecordType::DNAME {
             self.dnames.remove(name);
         } else if kind == RecordType::Ns {
@@ -70,39 +70,39 @@ impl Cuts {
         }
     }
 
-    pub(crate) const fn dnames(&self) -> &HashSet<Name> {
+    pub const fn dnames(&self) -> &HashSet<Name> {
         &self.dnames
     }
 
     /// The closest DNAME above a name.
-    pub(crate) fn dname_above(&self, name: &Name) -> Option<Name> {
+    pub fn dname_above(&self, name: &Name) -> Option<Name> {
         name.ancestors().find(|above| self.dnames.contains(above))
     }
 
     /// True if a name is at or below a delegation, or below a DNAME.
-    pub(crate) fn is_elsewhere(&self, name: &Name) -> bool {
+    pub fn is_elsewhere(&self, name: &Name) -> bool {
         self.delegations.iter().any(|cut| name.is_within(cut)) || self.dname_above(name).is_some()
     }
 
     /// The closest delegation at or above a name.
-    pub(crate) fn delegation_over(&self, name: &Name) -> Option<Name> {
+    pub fn delegation_over(&self, name: &Name) -> Option<Name> {
         std::iter::once(name.clone()).chain(name.ancestors()).find(|cut| self.delegations.contains(cut))
     }
 
     /// The conflict that a recordset has with a DNAME above it, or as one of a DNAME and NS pair.
-    pub(crate) fn conflict(&self, name: &Name, kind: RecordType) -> Option<Conflict> {
+    pub fn conflict(&self, name: &Name, kind: RecordType) -> Option<Conflict> {
         let is_pair = matches!(kind, RecordType::DNAME | RecordType::Ns) && self.has_both(name);
         self.dname_above(name).map(Conflict::BelowDname).or(is_pair.then_some(Conflict::DnameBesideNs))
     }
 
     /// True if a primary zone is served without this recordset.
-    pub(crate) fn hides(&self, name: &Name, kind: RecordType) -> bool {
+    pub fn hides(&self, name: &Name, kind: RecordType) -> bool {
         !self.dnames.is_empty()
             && (kind == RecordType::DNAME && self.has_both(name) || self.redirect(name).is_some())
     }
 
     /// A sentence for the zone's owner, if the recordset is hidden.
-    pub(crate) fn warning(&self, name: &Name, kind: RecordType) -> Option<String> {
+    pub fn warning(&self, name: &Name, kind: RecordType) -> Option<String> {
         self.hides(name, kind).then(|| match self.redirect(name) {
             Some(dname) => {
                 format!("{name} {kind} is not served, because it is below the DNAME record at {dname}")
@@ -122,11 +122,11 @@ impl Cuts {
 }
 
 /// A recordset before and after a write. `None` means that it does not exist.
-pub(crate) type Write<'a> = (Option<&'a Recordset>, Option<&'a Recordset>);
+pub type Write<'a> = (Option<&'a Recordset>, Option<&'a Recordset>);
 
 /// The writes of one change that can start or end a conflict. A conflict names its write by the index.
 #[derive(Debug)]
-pub(crate) struct Additions<'a> {
+pub struct Additions<'a> {
     apex: &'a Name,
     /// The writing project, if the zone is only shared with it.
     guest: Option<&'a ProjectId>,
@@ -137,7 +137,7 @@ pub(crate) struct Additions<'a> {
 }
 
 impl<'a> Additions<'a> {
-    pub(crate) fn of(apex: &'a Name, guest: Option<&'a ProjectId>, writes: &[Write<'a>]) -> Self {
+    pub fn of(apex: &'a Name, guest: Option<&'a ProjectId>, writes: &[Write<'a>]) -> Self {
         let served = |set: Option<&'a Recordset>| set.filter(|set| !set.records.is_empty());
         let (mut added, mut removed, mut new_cuts) = (Vec::new(), HashSet::new(), HashMap::new());
         for (at, (before, after)) in writes.iter().enumerate() {
@@ -161,33 +161,33 @@ impl<'a> Additions<'a> {
     }
 
     /// Allows DS records for a hosted child zone of the guest, whichever project has made its delegation.
-    pub(crate) fn allow_ds(&mut self, child: Name) {
+    pub fn allow_ds(&mut self, child: Name) {
         self.new_cuts.remove(&(child, RecordType::DS));
     }
 
     /// False if no conflict is possible, whatever else the zone holds.
-    pub(crate) fn may_conflict(&self, zone_has_dname: bool) -> bool {
+    pub fn may_conflict(&self, zone_has_dname: bool) -> bool {
         let needs_check = |set: &Recordset| zone_has_dname || set.kind == RecordType::ALIAS;
         !self.new_cuts.is_empty() || self.added.iter().any(|(_, set)| needs_check(set))
     }
 
     /// The names that get records.
-    pub(crate) fn names(&self) -> Vec<&'a Name> {
+    pub fn names(&self) -> Vec<&'a Name> {
         self.added.iter().map(|(_, set)| &set.name).collect()
     }
 
     /// The names at and below which stored data can be hidden.
-    pub(crate) fn new_cuts(&self) -> Vec<&Name> {
+    pub fn new_cuts(&self) -> Vec<&Name> {
         self.new_cuts.keys().map(|(name, _)| name).collect()
     }
 
     /// The number of recordsets that lose their records.
-    pub(crate) fn removed_count(&self) -> usize {
+    pub fn removed_count(&self) -> usize {
         self.removed.len()
     }
 
     /// The conflicts with what is at and above the names. `cuts` is the stored state there.
-    pub(crate) fn conflicts_above(&self, mut cuts: Cuts) -> Vec<(usize, Conflict)> {
+    pub fn conflicts_above(&self, mut cuts: Cuts) -> Vec<(usize, Conflict)> {
         for (name, kind) in &self.removed {
             cuts.remove(name, *kind);
         }
@@ -203,7 +203,7 @@ impl<'a> Additions<'a> {
     }
 
     /// The conflict with a stored recordset, if a write would hide that.
-    pub(crate) fn conflict_with(&self, stored: &Served) -> Option<(usize, Conflict)> {
+    pub fn conflict_with(&self, stored: &Served) -> Option<(usize, Conflict)> {
         let Served { name, kind, project } = stored;
         if self.removed.contains(&(name, *kind)) {
             return None;
@@ -224,11 +224,7 @@ impl<'a> Additions<'a> {
     }
 
     /// The conflict with a hosted child zone, if a guest's write would hide that.
-    pub(crate) fn conflict_with_zone(
-        &self,
-        name: &Name,
-        owner: Option<&ProjectId>,
-    ) -> Option<(usize, Conflict)> {
+    pub fn conflict_with_zone(&self, name: &Name, owner: Option<&ProjectId>) -> Option<(usize, Conflict)> {
         self.guest.filter(|guest| Some(*guest) != owner)?;
         let above = |kind| self.cut_above(name, kind);
         let at =

@@ -2,17 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{NameserverId, TargetId};
+use crate::ids::{NameserverId, TargetId};
 
 /// The stored summary of a target that has someone else's zone of the same name. It says nothing of the target's health.
-pub(crate) const NAME_CONFLICT: &str = "has another zone of this name";
+pub const NAME_CONFLICT: &str = "has another zone of this name";
 
 /// The stored summary of a name server that may still have a zone whose deletion has ended.
-pub(crate) const MISSED_DELETION: &str = "has missed the deletion";
+pub const MISSED_DELETION: &str = "has missed the deletion";
 
 /// Where a [`Problem`] is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Source {
     /// A name server that is polled for its serial.
     Nameserver(NameserverId),

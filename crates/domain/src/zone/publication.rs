@@ -12,42 +12,42 @@ use std::time::Duration;
 use super::batch_window::Window;
 use super::recordset::Recordset;
 use super::{Zone, ZoneKind};
-use crate::domain::dns::soa;
-use crate::domain::ids::InstanceId;
-use crate::domain::pool::Pool;
-use crate::domain::time::Timestamp;
+use crate::dns::soa;
+use crate::ids::InstanceId;
+use crate::pool::Pool;
+use crate::time::Timestamp;
 
 /// What the worker asks for.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Request {
-    pub(crate) worker: InstanceId,
-    pub(crate) batch_window: Duration,
+pub struct Request {
+    pub worker: InstanceId,
+    pub batch_window: Duration,
     /// How long a claim lasts.
-    pub(crate) claim_for: Duration,
+    pub claim_for: Duration,
     /// The worker could not reach the holder of the claim, and replaces it.
-    pub(crate) takes_over: bool,
+    pub takes_over: bool,
     /// The request has already passed the batch window and run the signer. It now claims what the signer has published.
-    pub(crate) follows_signer: bool,
+    pub follows_signer: bool,
 }
 
 /// What is known about a locked zone.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Facts<'a> {
-    pub(crate) zone: &'a Zone,
-    pub(crate) is_signed: bool,
+pub struct Facts<'a> {
+    pub zone: &'a Zone,
+    pub is_signed: bool,
     /// The zone's name servers have not been asked for their serials since a restore or a recheck.
-    pub(crate) is_check_due: bool,
+    pub is_check_due: bool,
     /// See [`has_unfinished_transfer`].
-    pub(crate) has_unfinished_transfer: bool,
-    pub(crate) has_pool: bool,
+    pub has_unfinished_transfer: bool,
+    pub has_pool: bool,
     /// The worker whose claim has not ended.
-    pub(crate) holder: Option<InstanceId>,
+    pub holder: Option<InstanceId>,
     /// When the last claim ends or has ended.
-    pub(crate) claim_end: Option<Timestamp>,
+    pub claim_end: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Decision {
+pub enum Decision {
     /// There is nothing to propagate.
     Settled,
     /// The batch window is open for this much longer.
@@ -64,7 +64,7 @@ pub(crate) enum Decision {
     PublishAndClaim,
 }
 
-pub(crate) fn decide(request: &Request, facts: &Facts<'_>, now: Timestamp) -> Decision {
+pub fn decide(request: &Request, facts: &Facts<'_>, now: Timestamp) -> Decision {
     let zone = facts.zone;
     let progress = zone.progress;
     let awaits_end_of_transfer =
@@ -112,14 +112,14 @@ fn awaits_first_transfer(zone: &Zone) -> bool {
 
 /// Returns true if the rows of a secondary zone hold part of a transfer, on top of its published version. Only a
 /// transfer writes such a zone's SOA recordset, and each of its batches moves that to an unpublished generation.
-pub(crate) fn has_unfinished_transfer(zone: &Zone, soa: Option<&Recordset>) -> bool {
+pub fn has_unfinished_transfer(zone: &Zone, soa: Option<&Recordset>) -> bool {
     zone.kind == ZoneKind::Secondary
         && zone.transferred_at.is_some()
         && soa.is_some_and(|soa| soa.generation > zone.progress.published)
 }
 
 /// Builds the zone's SOA. A secondary zone uses its master's.
-pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
+pub fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
     if zone.kind == ZoneKind::Catalog {
         return Some(soa::catalog_text(zone));
     }
@@ -131,8 +131,8 @@ pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
 mod tests {
     use super::Decision::*;
     use super::*;
-    use crate::domain::zone::generation::Generation;
-    use crate::domain::zone::status::Progress;
+    use crate::zone::generation::Generation;
+    use crate::zone::status::Progress;
 
     const NOW: Timestamp = Timestamp::from_micros(1_000_000_000);
 
@@ -148,7 +148,7 @@ mod tests {
             progress: Progress { generation, published, propagated, ..Progress::created() },
             published_at: Some(NOW.minus(millis(published_ago))),
             transferred_at: None,
-            ..crate::domain::zone::edit::tests::zone()
+            ..crate::zone::edit::tests::zone()
         }
     }
 

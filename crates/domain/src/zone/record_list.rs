@@ -7,9 +7,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
 
 /// Identifies a record whatever its spelling: its data, or its text if that is unreadable.
 pub(super) type Key = Result<RData, String>;

@@ -10,12 +10,12 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 
 use super::recordset_rules::{Volume, check_data};
-use crate::domain::dns::hostname::{OWNER_RULE, is_standard_name};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Field, Flaw, RData, RDataError, SvcKey, Svcb};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::{read_stored, split_record};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
+use crate::dns::hostname::{OWNER_RULE, is_standard_name};
+use crate::dns::name::Name;
+use crate::dns::rdata::{Field, Flaw, RData, RDataError, SvcKey, Svcb};
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::{read_stored, split_record};
+use crate::violation::{PathElement, ValidatorValue, Violation};
 
 /// IANA's registry of TLS ALPN protocol ids. OpenStack's functional tests demand that others are refused.
 #[rustfmt::skip]
@@ -60,7 +60,7 @@ pub fn check_records<'t>(
 }
 
 /// Like [`check_records`], but also accepts the data that only an import of a zone file does.
-pub(crate) fn check_file_records<'t>(
+pub fn check_file_records<'t>(
     kind: RecordType,
     name: &Name,
     texts: impl IntoIterator<Item = Result<&'t str, &'t str>>,

@@ -9,11 +9,11 @@ use super::Zone;
 use super::generation::Generation;
 pub use super::ownership::Source;
 use super::status::{Action, Status};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::ids::{ProjectId, RecordsetId, ZoneId};
+use crate::time::Timestamp;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 // The derived code becomes inherent functions, which the impls below call.
@@ -51,7 +51,7 @@ pub struct Recordset {
 
 impl Recordset {
     /// A new recordset without records, which belongs to the zone's project.
-    pub(crate) fn empty(id: RecordsetId, zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
+    pub fn empty(id: RecordsetId, zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
         Self {
             id,
             zone_id: zone.id,
@@ -75,7 +75,7 @@ impl Recordset {
     }
 
     /// Like [`Self::empty`], for a recordset that the service manages.
-    pub(crate) fn managed(zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
+    pub fn managed(zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
         Self { managed: true, ..Self::empty(RecordsetId::made_at(now), zone, name, kind, now) }
     }
 }

@@ -11,10 +11,10 @@ use std::collections::HashSet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Flaw, MAX_RDATA, RData, RDataError, SvcKey};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
+use crate::dns::name::Name;
+use crate::dns::rdata::{Flaw, MAX_RDATA, RData, RDataError, SvcKey};
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
 
 /// A violation of the recordset rules.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
@@ -164,7 +164,7 @@ impl Placement<'_> {
     }
 
     /// The neighbours that cause [`PlacementError::CnameNotAlone`].
-    pub(crate) fn rivals(&self) -> Vec<RecordType> {
+    pub fn rivals(&self) -> Vec<RecordType> {
         let conflicts = |kind: &RecordType| self.rtype == RecordType::Cname || *kind == RecordType::Cname;
         self.neighbours.iter().copied().filter(conflicts).collect()
     }
@@ -176,14 +176,8 @@ pub fn is_delegation(name: &Name, rtype: RecordType, child: &Name) -> bool {
     name == child && matches!(rtype, RecordType::Ns | RecordType::DS)
 }
 
-/// Returns true if a recordset is the address of a server in `delegation`, the stored NS records of a child zone.
-#[must_use]
-pub fn is_glue(name: &Name, rtype: RecordType, delegation: &[String]) -> bool {
-    matches!(rtype, RecordType::A | RecordType::Aaaa) && name_servers(delegation).contains(name)
-}
-
 /// The servers that stored NS records name.
-pub(crate) fn name_servers(delegation: &[String]) -> HashSet<Name> {
+pub fn name_servers(delegation: &[String]) -> HashSet<Name> {
     let server = |text: &String| match read_stored(RecordType::Ns, text) {
         Ok(RData::Ns(server)) => Some(server),
         _ => None,
@@ -196,7 +190,7 @@ pub(crate) fn name_servers(delegation: &[String]) -> HashSet<Name> {
 ///
 /// # Errors
 /// [`Flaw::MissingParameter`].
-pub fn check_data(name: &Name, data: &RData) -> Result<(), RDataError> {
+pub(crate) fn check_data(name: &Name, data: &RData) -> Result<(), RDataError> {
     let RData::Svcb(svcb) = data else { return Ok(()) };
     let needs_path = svcb.offers("h2") || svcb.offers("h3");
     let is_complete =
@@ -210,7 +204,7 @@ pub fn check_data(name: &Name, data: &RData) -> Result<(), RDataError> {
 /// Checks for `_service._protocol.` or `*._protocol.` (RFC 2782), or `instance._service._protocol.` (RFC 6763),
 /// followed by at least one label.
 fn is_service_name(name: &Name) -> bool {
-    let is_tag = |label: &str| label.strip_prefix('_').is_some_and(crate::domain::dns::hostname::is_label);
+    let is_tag = |label: &str| label.strip_prefix('_').is_some_and(crate::dns::hostname::is_label);
     let labels: Vec<&str> = name.labels().take(4).collect();
     matches!(labels.as_slice(), [service, protocol, rest, ..]
         if (is_tag(service) || *service == "*") && is_tag(protocol) && *rest != "*")

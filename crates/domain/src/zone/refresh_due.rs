@@ -6,30 +6,30 @@
 
 use std::time::Duration;
 
-use crate::domain::zone::SoaTimers;
+use crate::zone::SoaTimers;
 
 const MAX_REFRESH: Duration = Duration::from_secs(28 * 86_400);
 const MAX_RETRY: Duration = Duration::from_secs(14 * 86_400);
 const MAX_INITIAL_RETRY: Duration = Duration::from_secs(300);
 
 /// Interval after a successful refresh.
-pub(crate) fn refresh(timers: SoaTimers, min_interval: Duration) -> Duration {
+pub fn refresh(timers: SoaTimers, min_interval: Duration) -> Duration {
     seconds(timers.refresh).min(MAX_REFRESH).max(min_interval)
 }
 
 /// Interval after a failed refresh of a zone that was transferred before.
-pub(crate) fn retry(timers: SoaTimers, min_interval: Duration) -> Duration {
+pub fn retry(timers: SoaTimers, min_interval: Duration) -> Duration {
     seconds(timers.retry).min(MAX_RETRY).max(min_interval)
 }
 
 /// Interval after `attempts` failures for a zone that was never transferred.
-pub(crate) fn retry_first(attempts: u32, min_interval: Duration) -> Duration {
+pub fn retry_first(attempts: u32, min_interval: Duration) -> Duration {
     let grown = min_interval.saturating_mul(2_u32.saturating_pow(attempts.saturating_sub(1).min(16)));
     grown.min(MAX_INITIAL_RETRY).max(min_interval)
 }
 
 /// How long the zone may be served after the last contact with a master.
-pub(crate) fn expire(timers: SoaTimers, min_interval: Duration) -> Duration {
+pub fn expire(timers: SoaTimers, min_interval: Duration) -> Duration {
     seconds(timers.expire).max(refresh(timers, min_interval) + retry(timers, min_interval))
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn expire(timers: SoaTimers, min_interval: Duration) -> Duration {
 ///
 /// While refreshes succeed on time, it covers at least one refresh and one retry. Otherwise an expire time of less
 /// than two refresh intervals would make those servers drop a healthy zone between their own refreshes.
-pub(crate) fn time_left(timers: SoaTimers, elapsed: Duration, is_failing: bool) -> Duration {
+pub fn time_left(timers: SoaTimers, elapsed: Duration, is_failing: bool) -> Duration {
     // Only workers know the configured minimum. Without it, the result can only be shorter.
     let cycle = refresh(timers, Duration::ZERO) + retry(timers, Duration::ZERO);
     let left = expire(timers, Duration::ZERO).saturating_sub(elapsed);

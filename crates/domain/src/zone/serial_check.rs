@@ -11,18 +11,18 @@ mod reaction;
 
 use std::time::Duration;
 
-pub(crate) use self::reaction::{Cause, Reaction};
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::pool::{Pool, catalog};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
+pub use self::reaction::{Cause, Reaction};
+use crate::dns::serial::Serial;
+use crate::pool::threshold::Answer;
+use crate::pool::{Pool, catalog};
+use crate::time::Timestamp;
+use crate::zone::Zone;
 
 /// The pool attribute that declares servers which count their own serials, as an inline signer does.
 pub(crate) const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
 /// A restore or recheck raises the pool's version by this much. Running processes cache pools by version, so a number
 /// that the database has lost must not be used again for other contents.
-pub(crate) const POOL_VERSION_GAP: u32 = 1000;
+pub const POOL_VERSION_GAP: u32 = 1000;
 /// Serials that are skipped for lost versions that no answering server has.
 const GAP: u32 = 1000;
 /// Keeps a floor comparable with the current serial. A server that is further ahead is reached in two steps.
@@ -37,30 +37,30 @@ const RAISE_WINDOW: Duration = Duration::from_secs(600);
 
 /// What restores and rechecks require of a zone's next serial.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct SerialCheck {
+pub struct SerialCheck {
     /// The latest restore or recheck of the zone's pool.
-    pub(crate) round: Option<i64>,
+    pub round: Option<i64>,
     /// The name servers have not been asked in that round, or the zone is held.
-    pub(crate) is_due: bool,
-    /// A name server has DNSSEC keys that the database lacks; see [`crate::domain::dnssec::newer_copy`].
-    pub(crate) is_held: bool,
+    pub is_due: bool,
+    /// A name server has DNSSEC keys that the database lacks; see [`crate::dnssec::newer_copy`].
+    pub is_held: bool,
     /// How many serials to skip: the sum of [`serials_to_skip`] over the rounds since the name servers were last asked.
-    pub(crate) gap: u32,
+    pub gap: u32,
     /// The next serial must be newer than this one.
-    pub(crate) floor: Option<Serial>,
-    pub(crate) raises: Raises,
+    pub floor: Option<Serial>,
+    pub raises: Raises,
 }
 
 /// How often a zone's serial was raised above a server's, and since when.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Raises {
-    pub(crate) count: u32,
-    pub(crate) since: Timestamp,
+pub struct Raises {
+    pub count: u32,
+    pub since: Timestamp,
 }
 
 impl SerialCheck {
     /// The serial that follows `current`.
-    pub(crate) fn next_serial(&self, current: Serial, now: Timestamp) -> Serial {
+    pub fn next_serial(&self, current: Serial, now: Timestamp) -> Serial {
         let base = self.floor.unwrap_or(current);
         let next = base.next(now.seconds());
         if next.is_newer_than(current) { next } else { Serial::new(base.number().wrapping_add(1)) }
@@ -72,12 +72,12 @@ impl SerialCheck {
     }
 
     /// True if the zone may get a new serial now. Every way of publishing a zone asks this.
-    pub(crate) const fn may_publish(&self) -> bool {
+    pub const fn may_publish(&self) -> bool {
         !self.is_due && !self.is_held
     }
 
     /// True if a version that was prepared earlier may be published under `serial`.
-    pub(crate) fn allows(&self, serial: Serial) -> bool {
+    pub fn allows(&self, serial: Serial) -> bool {
         self.may_publish() && self.floor.is_none_or(|floor| serial.is_newer_than(floor))
     }
 
@@ -120,7 +120,7 @@ impl SerialCheck {
 
 /// The serials that a round skips, so that a secondary that cannot be asked sees none twice. `lost` is the time since the
 /// database was last in use, in which further versions can have been published.
-pub(crate) fn serials_to_skip(is_backup: bool, lost: Duration) -> u32 {
+pub fn serials_to_skip(is_backup: bool, lost: Duration) -> u32 {
     let published = u32::try_from(lost.as_secs().saturating_mul(SERIALS_PER_SECOND)).unwrap_or(MAX_STEP);
     published.saturating_add(if is_backup { BACKUP_GAP } else { GAP }).min(MAX_STEP)
 }
@@ -129,11 +129,7 @@ pub(crate) fn serials_to_skip(is_backup: bool, lost: Duration) -> u32 {
 ///
 /// `deleted` is the last serial of such a zone in this database. After a fail-over, the old primary can have created one
 /// too, with the time as its serial. So new zones start a gap above `restored_at` until the time has passed that.
-pub(crate) fn first_serial(
-    deleted: Option<Serial>,
-    restored_at: Option<Timestamp>,
-    now: Timestamp,
-) -> Serial {
+pub fn first_serial(deleted: Option<Serial>, restored_at: Option<Timestamp>, now: Timestamp) -> Serial {
     let usual = deleted.map_or(Serial::at(now.seconds()), |last| last.next(now.seconds()));
     let floor =
         restored_at.map(|at| at.seconds().saturating_add(GAP.into())).filter(|floor| *floor > now.seconds());
@@ -142,13 +138,13 @@ pub(crate) fn first_serial(
 
 /// The newest serial that a name server is assumed to hold for a zone that is imported with the serial `imported`. The old
 /// primary can have changed the zone since the file was written. `deleted` is as for [`first_serial`].
-pub(crate) fn last_of_old_primary(imported: Serial, deleted: Option<Serial>) -> Serial {
+pub fn last_of_old_primary(imported: Serial, deleted: Option<Serial>) -> Serial {
     let assumed = Serial::new(imported.number().wrapping_add(GAP));
     deleted.filter(|last| last.is_newer_than(assumed)).unwrap_or(assumed)
 }
 
 /// The time since a zone was last published.
-pub(crate) fn quiet_time(zone: &Zone, now: Timestamp) -> Duration {
+pub fn quiet_time(zone: &Zone, now: Timestamp) -> Duration {
     now.since(zone.published_at.unwrap_or(zone.created_at))
 }
 
@@ -157,12 +153,12 @@ fn distance(from: Serial, to: Serial) -> u32 {
 }
 
 /// True if the pool's servers count their own serials, so that a newer one is no fault.
-pub(crate) fn has_own_serials(pool: &Pool) -> bool {
+pub fn has_own_serials(pool: &Pool) -> bool {
     pool.attributes.get(OWN_SERIALS_ATTRIBUTE).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
 /// The answer's serial, if a server that has it would ignore `current`, the newest that was published.
-pub(crate) fn ahead_of(current: Serial, answer: Answer) -> Option<Serial> {
+pub fn ahead_of(current: Serial, answer: Answer) -> Option<Serial> {
     match answer {
         Answer::Serial(serial) if !current.is_at_least(serial) => Some(serial),
         _ => None,
@@ -170,14 +166,14 @@ pub(crate) fn ahead_of(current: Serial, answer: Answer) -> Option<Serial> {
 }
 
 /// The serial among `answers` that is furthest ahead of `current`.
-pub(crate) fn furthest_ahead(current: Serial, answers: impl IntoIterator<Item = Answer>) -> Option<Serial> {
+pub fn furthest_ahead(current: Serial, answers: impl IntoIterator<Item = Answer>) -> Option<Serial> {
     let ahead = answers.into_iter().filter_map(|answer| ahead_of(current, answer));
     ahead.max_by_key(|serial| distance(current, *serial))
 }
 
 /// How a name server differs from a zone that has fully propagated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Difference {
+pub enum Difference {
     /// It does not serve the zone.
     Missing,
     /// It has an older serial.
@@ -187,10 +183,10 @@ pub(crate) enum Difference {
 }
 
 impl Difference {
-    pub(crate) const ALL: [Self; 3] = [Self::Missing, Self::Stale, Self::Ahead];
+    pub const ALL: [Self; 3] = [Self::Missing, Self::Stale, Self::Ahead];
 
     /// `None` if the server is current or its answer is unknown.
-    pub(crate) fn of(pool: &Pool, current: Serial, answer: Answer) -> Option<Self> {
+    pub fn of(pool: &Pool, current: Serial, answer: Answer) -> Option<Self> {
         match answer {
             Answer::NoZone => Some(Self::Missing),
             Answer::Serial(serial) if current.is_newer_than(serial) => Some(Self::Stale),
@@ -198,7 +194,7 @@ impl Difference {
         }
     }
 
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Missing => "missing",
             Self::Stale => "stale",

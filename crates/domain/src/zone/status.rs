@@ -153,7 +153,7 @@ impl Progress {
     }
 
     /// The state of a zone whose newest generation cannot be published. Recovery goes on trying.
-    pub(crate) fn held(self) -> Self {
+    pub fn held(self) -> Self {
         let action = if self.action == Action::None { Action::Update } else { self.action };
         let propagated = self.propagated.min(Generation::new(self.generation.number().saturating_sub(1)));
         Self { action, status: Status::Error, propagated, failed: self.generation, ..self }
@@ -168,7 +168,7 @@ impl Progress {
 
     /// The state of a deleted zone that is brought back. No version of it counts as published, so none is served.
     #[must_use]
-    pub(crate) const fn undeleted(self) -> Self {
+    pub const fn undeleted(self) -> Self {
         Self { generation: self.generation.next(), published: Generation::NEVER, ..Self::created() }
     }
 

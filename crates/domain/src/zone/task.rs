@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{ProjectId, TaskId, ZoneId};
-use crate::domain::time::Timestamp;
+use crate::ids::{ProjectId, TaskId, ZoneId};
+use crate::time::Timestamp;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TaskKind {

@@ -8,38 +8,38 @@ use super::SoaTimers;
 
 /// The inclusive bounds of one timer, in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Bounds {
-    pub(crate) min: u32,
-    pub(crate) max: u32,
+pub struct Bounds {
+    pub min: u32,
+    pub max: u32,
 }
 
 /// The operator's bounds of all timers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TimerLimits {
-    pub(crate) refresh: Bounds,
-    pub(crate) retry: Bounds,
-    pub(crate) expire: Bounds,
-    pub(crate) minimum: Bounds,
+pub struct TimerLimits {
+    pub refresh: Bounds,
+    pub retry: Bounds,
+    pub expire: Bounds,
+    pub minimum: Bounds,
 }
 
 /// The timers to set. `None` keeps a timer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct TimerChanges {
-    pub(crate) refresh: Option<u32>,
-    pub(crate) retry: Option<u32>,
-    pub(crate) expire: Option<u32>,
-    pub(crate) minimum: Option<u32>,
+pub struct TimerChanges {
+    pub refresh: Option<u32>,
+    pub retry: Option<u32>,
+    pub expire: Option<u32>,
+    pub minimum: Option<u32>,
 }
 
 impl TimerLimits {
     /// Raises the bounds of `minimum`, which is a TTL, to the lowest TTL that the caller may use.
-    pub(crate) fn with_min_ttl(self, min_ttl: u32) -> Self {
+    pub fn with_min_ttl(self, min_ttl: u32) -> Self {
         let Bounds { min, max } = self.minimum;
         Self { minimum: Bounds { min: min.max(min_ttl), max: max.max(min_ttl) }, ..self }
     }
 
     /// Returns the timers after the changes, or why those are refused.
-    pub(crate) fn apply(&self, old: SoaTimers, changes: TimerChanges) -> Result<SoaTimers, String> {
+    pub fn apply(&self, old: SoaTimers, changes: TimerChanges) -> Result<SoaTimers, String> {
         let checked = |name: &str, old: u32, new: Option<u32>, Bounds { min, max }| match new {
             Some(new) if new != old && !(min..=max).contains(&new) => {
                 Err(format!("{name} must be from {min} to {max} seconds, not {new}"))
@@ -64,7 +64,7 @@ impl TimerLimits {
     }
 
     /// Moves each timer of a zone file into its bounds. Returns a warning for each one that changed.
-    pub(crate) fn clamp(&self, timers: &mut SoaTimers) -> Vec<String> {
+    pub fn clamp(&self, timers: &mut SoaTimers) -> Vec<String> {
         let mut warnings = Vec::new();
         for (name, timer, Bounds { min, max }) in [
             ("refresh", &mut timers.refresh, self.refresh),

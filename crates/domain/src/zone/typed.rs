@@ -6,20 +6,19 @@ mod owners;
 
 use std::net::IpAddr;
 
-#[doc(hidden)]
 pub use self::owners::{owner, reverse_name};
 use super::record_rules::{check_record, is_text, target_field};
-use crate::domain::dns::idna::{IdnaError, from_typed};
-use crate::domain::dns::rdata::{Text, unescape};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::split_record;
+use crate::dns::idna::{IdnaError, from_typed};
+use crate::dns::rdata::{Text, unescape};
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::split_record;
 
 /// Converts the international labels of a name. The instance name of a service stays UTF-8, in escapes, because
 /// DNS-SD shows it to people (RFC 6763, section 4.1.1).
 ///
 /// # Errors
 /// Fails for a label that has no `xn--` form.
-pub fn name(text: &str) -> Result<String, IdnaError> {
+pub(crate) fn name(text: &str) -> Result<String, IdnaError> {
     let is_service = |rest: &str| {
         let mut labels = rest.split('.');
         labels.next().is_some_and(|label| label.starts_with('_'))
@@ -75,7 +74,6 @@ pub fn record(kind: RecordType, text: &str, zone: &str) -> Result<String, IdnaEr
 
 /// Reads any text as pasted records, for `fuzz/`.
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub fn fuzz_snippet(text: &str) {
     super::file_plan::edits::snippet::fuzz(text);
 }

@@ -15,18 +15,18 @@ use std::time::Duration;
 
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use ordain_config::KeystoneConfig;
+use ordain_domain::auth::credentials::{Catalogue, Revocation, Verified};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-pub(crate) use self::user::UserLogin;
+pub use self::user::UserLogin;
 use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 use super::tls::{ClientTls, Pem};
-use crate::clock::Clock;
-use crate::config::KeystoneConfig;
-use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
 
 const AUTH_TOKEN: HeaderName = HeaderName::from_static("x-auth-token");
 /// Declares support for access rules. Without it, Keystone rejects tokens that have any.
@@ -69,10 +69,10 @@ pub enum KeystoneError {
 
 /// What Keystone says about the holder of a token.
 #[derive(Debug)]
-pub(crate) struct TokenHolder {
-    pub(crate) name: Option<String>,
+pub struct TokenHolder {
+    pub name: Option<String>,
     /// Whether the holder may create credentials that outlast the token.
-    pub(crate) may_delegate: bool,
+    pub may_delegate: bool,
 }
 
 /// A Keystone client.
@@ -122,7 +122,7 @@ impl Keystone {
     }
 
     /// Creates a client that sends its requests with `http`.
-    pub(crate) fn over(http: HttpClient, config: KeystoneConfig, clock: Clock) -> Self {
+    pub fn over(http: HttpClient, config: KeystoneConfig, clock: Clock) -> Self {
         Self { http, clock, base: config.base(), config, session: Mutex::default() }
     }
 
@@ -142,7 +142,7 @@ impl Keystone {
     }
 
     /// Validates the token of a caller who wants to create a credential. `None` if it is no longer valid.
-    pub(crate) async fn holder(&self, token: &Token) -> Result<Option<TokenHolder>, KeystoneError> {
+    pub async fn holder(&self, token: &Token) -> Result<Option<TokenHolder>, KeystoneError> {
         let (_, subject) = token.header();
         let read = |HttpResponse { body, .. }| TokenHolder {
             name: token::user_name(&body),
@@ -201,7 +201,7 @@ impl Keystone {
     }
 
     /// The project that the service user's token is scoped to.
-    pub(crate) async fn service_project(&self) -> Result<Option<ProjectId>, KeystoneError> {
+    pub async fn service_project(&self) -> Result<Option<ProjectId>, KeystoneError> {
         self.session(None).await?;
         let session = self.session.lock().await;
         Ok(session.token.as_ref().and_then(|token| token.project.clone()))
@@ -233,7 +233,7 @@ impl Keystone {
 
     /// Returns a service token other than `refused` with its catalog, logging in if needed. Concurrent callers share one
     /// login.
-    pub(crate) async fn session(
+    pub async fn session(
         &self,
         refused: Option<&HeaderValue>,
     ) -> Result<(HeaderValue, Arc<Catalogue>), KeystoneError> {

@@ -6,14 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordain_domain::auth::access_rule::{AccessRule, PathPattern};
+use ordain_domain::auth::credentials::{Catalogue, Endpoint, Revocation, Verified};
+use ordain_domain::auth::identity::{Identity, TokenScope};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
-
-use crate::domain::auth::access_rule::{AccessRule, PathPattern};
-use crate::domain::auth::credentials::{Catalogue, Endpoint, Revocation, Verified};
-use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
 
 #[derive(Deserialize)]
 struct Envelope {

@@ -4,20 +4,21 @@ use hyper::{Method, StatusCode};
 use serde_json::json;
 
 use super::{Keystone, KeystoneError, SUBJECT_TOKEN};
-use crate::remote::http::{HttpRequest, Token};
+use crate::http::{HttpRequest, Token};
 
 /// A user's credentials and project, all by name. Not `Debug`, so that it cannot be logged.
-pub(crate) struct UserLogin<'a> {
-    pub(crate) user: &'a str,
-    pub(crate) user_domain: &'a str,
-    pub(crate) password: &'a str,
-    pub(crate) project: &'a str,
-    pub(crate) project_domain: &'a str,
+#[expect(missing_debug_implementations, reason = "it holds a password")]
+pub struct UserLogin<'a> {
+    pub user: &'a str,
+    pub user_domain: &'a str,
+    pub password: &'a str,
+    pub project: &'a str,
+    pub project_domain: &'a str,
 }
 
 impl Keystone {
     /// Returns a project-scoped token, or `None` if Keystone refuses the credentials or the project.
-    pub(crate) async fn issue_token(&self, login: &UserLogin<'_>) -> Result<Option<String>, KeystoneError> {
+    pub async fn issue_token(&self, login: &UserLogin<'_>) -> Result<Option<String>, KeystoneError> {
         const OPERATION: &str = "user login";
         let user = json!({ "name": login.user, "domain": { "name": login.user_domain }, "password": login.password });
         let body = json!({ "auth": {
@@ -40,7 +41,7 @@ impl Keystone {
     }
 
     /// Revokes a token by its own authority. A token that is invalid already counts as revoked.
-    pub(crate) async fn revoke(&self, token: &Token) -> Result<(), KeystoneError> {
+    pub async fn revoke(&self, token: &Token) -> Result<(), KeystoneError> {
         let (url, headers) =
             (format!("{}/auth/tokens", self.base), vec![token.header(), (SUBJECT_TOKEN, token.header().1)]);
         match self.http.send(HttpRequest { method: Method::DELETE, url, headers, body: None }).await?.status {

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-pub(crate) use coordinator::backoff::Backoff;
-
-use crate::domain::rng;
+pub use coordinator::backoff::Backoff;
+use ordain_domain::rng;
 
 /// Shortens `delay` by up to a third, so that tasks that failed together do not retry together.
-pub(crate) fn jitter(delay: Duration) -> Duration {
+pub fn jitter(delay: Duration) -> Duration {
     delay.mul_f64(1.0 - rng::random::<f64>() / 3.0)
 }
 

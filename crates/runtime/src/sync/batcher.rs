@@ -16,15 +16,15 @@ type Queues<K, T> = Arc<Mutex<HashMap<K, VecDeque<T>>>>;
 
 /// One FIFO queue per key. Clones share the queues.
 #[derive(Debug)]
-pub(crate) struct Batcher<K, T>(Queues<K, T>);
+pub struct Batcher<K, T>(Queues<K, T>);
 
 /// The queue is at capacity.
 #[derive(Debug)]
-pub(crate) struct Full;
+pub struct Full;
 
 /// The exclusive right to process one key's queue.
 #[derive(Debug)]
-pub(crate) struct Runner<K: Eq + Hash, T> {
+pub struct Runner<K: Eq + Hash, T> {
     queues: Queues<K, T>,
     /// `None` once finished: the key may then belong to another runner.
     key: Option<K>,
@@ -44,7 +44,7 @@ impl<K, T> Clone for Batcher<K, T> {
 
 impl<K: Eq + Hash, T> Batcher<K, T> {
     /// Queues `item` unless `capacity` items already wait. Returns the runner if the key had none.
-    pub(crate) fn push<Q>(&self, key: &Q, item: T, capacity: usize) -> Result<Option<Runner<K, T>>, Full>
+    pub fn push<Q>(&self, key: &Q, item: T, capacity: usize) -> Result<Option<Runner<K, T>>, Full>
     where
         K: Borrow<Q>,
         Q: Eq + Hash + ToOwned<Owned = K> + ?Sized,
@@ -64,7 +64,7 @@ impl<K: Eq + Hash, T> Batcher<K, T> {
 
 impl<K: Eq + Hash, T> Runner<K, T> {
     /// Takes the oldest `max` items. Returns `None` and gives up the key if the queue is empty.
-    pub(crate) fn next_batch(&mut self, max: usize) -> Option<Vec<T>> {
+    pub fn next_batch(&mut self, max: usize) -> Option<Vec<T>> {
         let mut queues = self.queues.lock();
         let queue = queues.get_mut(self.key.as_ref()?)?;
         if queue.is_empty() {
@@ -75,12 +75,12 @@ impl<K: Eq + Hash, T> Runner<K, T> {
     }
 
     /// The number of queued items.
-    pub(crate) fn waiting(&self) -> usize {
+    pub fn waiting(&self) -> usize {
         self.key.as_ref().and_then(|key| self.queues.lock().get(key).map(VecDeque::len)).unwrap_or(0)
     }
 
     /// Returns the runner if items are waiting; otherwise gives up the key.
-    pub(crate) fn unless_idle(mut self) -> Option<Self> {
+    pub fn unless_idle(mut self) -> Option<Self> {
         self.next_batch(0).map(|_| self)
     }
 }

@@ -19,22 +19,22 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::spawn::spawn_boxed;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Limits {
+pub struct Limits {
     /// The tickets of one key, whether they run or wait.
-    pub(crate) admitted_per_key: usize,
-    pub(crate) running_per_key: usize,
+    pub admitted_per_key: usize,
+    pub running_per_key: usize,
     /// The permits of all keys together.
-    pub(crate) running: usize,
+    pub running: usize,
 }
 
 impl Limits {
-    pub(crate) const NONE: Self =
+    pub const NONE: Self =
         Self { admitted_per_key: usize::MAX, running_per_key: usize::MAX, running: usize::MAX };
 }
 
 /// Clones share the permits.
 #[derive(Debug, Clone)]
-pub(crate) struct FairLimit {
+pub struct FairLimit {
     state: Arc<Mutex<State>>,
     hasher: RandomState,
 }
@@ -64,7 +64,7 @@ struct Key {
 
 /// Counts as admitted until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Ticket {
+pub struct Ticket {
     state: Arc<Mutex<State>>,
     key: u64,
     /// Set once the ticket has asked for a permit. It holds one unless this number is still waiting.
@@ -73,11 +73,11 @@ pub(crate) struct Ticket {
 
 /// A ticket that runs. Dropping it lets the next one run.
 #[derive(Debug)]
-pub(crate) struct Permit(Ticket);
+pub struct Permit(Ticket);
 
 /// Why a ticket got no permit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// The key has as many tickets, or holds as many permits, as it may.
     OwnLimit,
     /// Other keys hold the permits.
@@ -86,7 +86,7 @@ pub(crate) enum Refusal {
 
 impl FairLimit {
     /// A limit of zero permits counts as one.
-    pub(crate) fn new(limits: Limits) -> Self {
+    pub fn new(limits: Limits) -> Self {
         let limits = Limits {
             running_per_key: limits.running_per_key.max(1),
             running: limits.running.max(1),
@@ -105,21 +105,21 @@ impl FairLimit {
 
     /// Like [`Self::new`], but half of the permits are reserved for keys that hold none. This suits work whose
     /// duration a tenant decides, because a waiting key cannot count on a permit being returned soon.
-    pub(crate) fn with_reserve(limits: Limits) -> Self {
+    pub fn with_reserve(limits: Limits) -> Self {
         let limit = Self::new(limits);
         limit.state.lock().reserve = limits.running / 2;
         limit
     }
 
     /// Returns a ticket, unless `key` has as many as it may.
-    pub(crate) fn admit(&self, key: &impl Hash) -> Result<Ticket, Refusal> {
+    pub fn admit(&self, key: &impl Hash) -> Result<Ticket, Refusal> {
         let max_running = self.state.lock().limits.running_per_key;
         self.admit_with_limit(key, max_running)
     }
 
     /// Like [`Self::admit`], for a key with a limit of its own, which replaces [`Limits::running_per_key`]. The limit
     /// of the key's latest ticket applies to all that wait.
-    pub(crate) fn admit_with_limit(&self, key: &impl Hash, max_running: usize) -> Result<Ticket, Refusal> {
+    pub fn admit_with_limit(&self, key: &impl Hash, max_running: usize) -> Result<Ticket, Refusal> {
         let (key, mut state) = (self.hasher.hash_one(key), self.state.lock());
         if state.keys.get(&key).map_or(0, |key| key.admitted) >= state.limits.admitted_per_key {
             return Err(Refusal::OwnLimit);
@@ -128,7 +128,7 @@ impl FairLimit {
     }
 
     /// Waits for a permit of a key with [a limit of its own](Self::admit_with_limit). The caller bounds the waiters.
-    pub(crate) async fn take(&self, key: impl Hash + Send, max_running: usize) -> Permit {
+    pub async fn take(&self, key: impl Hash + Send, max_running: usize) -> Permit {
         let ticket = self.ticket(&mut self.state.lock(), self.hasher.hash_one(key), max_running);
         ticket.run().await
     }
@@ -143,37 +143,33 @@ impl FairLimit {
     }
 
     /// Admits `key`, and waits for a permit until `deadline`.
-    pub(crate) async fn acquire(
-        &self,
-        key: &(impl Hash + Sync),
-        deadline: Instant,
-    ) -> Result<Permit, Refusal> {
+    pub async fn acquire(&self, key: &(impl Hash + Sync), deadline: Instant) -> Result<Permit, Refusal> {
         self.admit(key)?.run_before(deadline).await
     }
 
     /// Whether a ticket of `key` runs or waits.
-    pub(crate) fn has_tickets(&self, key: &impl Hash) -> bool {
+    pub fn has_tickets(&self, key: &impl Hash) -> bool {
         let key = self.hasher.hash_one(key);
         self.state.lock().keys.contains_key(&key)
     }
 
     /// The permits that all keys hold.
-    #[cfg(test)]
-    pub(crate) fn running(&self) -> usize {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn running(&self) -> usize {
         self.state.lock().running
     }
 }
 
 impl Ticket {
     /// Waits for a permit.
-    pub(crate) async fn run(mut self) -> Permit {
+    pub async fn run(mut self) -> Permit {
         // The sender is dropped only with this ticket.
         let _granted = self.enqueue().await;
         Permit(self)
     }
 
     /// Waits for a permit until `deadline`.
-    pub(crate) async fn run_before(mut self, deadline: Instant) -> Result<Permit, Refusal> {
+    pub async fn run_before(mut self, deadline: Instant) -> Result<Permit, Refusal> {
         if timeout_at(deadline, self.enqueue()).await.is_ok() {
             return Ok(Permit(self));
         }
@@ -185,7 +181,7 @@ impl Ticket {
     }
 
     /// Returns a permit if the key can have one now.
-    pub(crate) fn try_run(mut self) -> Option<Permit> {
+    pub fn try_run(mut self) -> Option<Permit> {
         self.enqueue().try_recv().ok().map(|()| Permit(self))
     }
 
@@ -216,7 +212,7 @@ impl Drop for Ticket {
 
 impl Permit {
     /// Keeps the permit for `pause`. The caller does not wait for that.
-    pub(crate) fn release_after(self, pause: Duration) {
+    pub fn release_after(self, pause: Duration) {
         let pause = sleep(pause);
         drop(spawn_boxed(async move {
             pause.await;

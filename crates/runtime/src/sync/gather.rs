@@ -21,12 +21,7 @@ const MAX_WAIT: Duration = Duration::from_millis(50);
 
 /// Returns when the next list is due. `sending` sends a list of `sent` items, and `waiting` counts those for the next,
 /// which is full at `max`.
-pub(crate) async fn wait_for_next(
-    sending: impl Future,
-    sent: usize,
-    waiting: impl Fn() -> usize,
-    max: usize,
-) {
+pub async fn wait_for_next(sending: impl Future, sent: usize, waiting: impl Fn() -> usize, max: usize) {
     let started = Instant::now();
     drop(timeout(MAX_WAIT, sending).await);
     let waiting = waiting();
@@ -38,7 +33,7 @@ pub(crate) async fn wait_for_next(
 }
 
 /// Sends the queued items in lists of at most `max`, until the queue is empty.
-pub(crate) async fn send_lists<T>(
+pub async fn send_lists<T>(
     mut runner: Runner<(), T>,
     max: usize,
     send: impl Fn(Vec<T>) -> BoxFuture<'static, ()>,

@@ -34,7 +34,7 @@ type Resolve = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
 /// Why a lookup returned no addresses.
 #[derive(Debug, Error)]
-pub(crate) enum HostLookupError {
+pub enum HostLookupError {
     #[error("too many lookups of host names are in progress")]
     Busy,
     #[error("the lookup of the host name timed out")]
@@ -44,7 +44,7 @@ pub(crate) enum HostLookupError {
 }
 
 /// The lookups of one service instance.
-pub(crate) struct HostLookups {
+pub struct HostLookups {
     resolve: Arc<Resolve>,
     by_name: FairLimit,
     by_owner: FairLimit,
@@ -73,7 +73,7 @@ impl HostLookups {
     }
 
     /// Returns the addresses of `host`. `limit` includes the wait for permits.
-    pub(crate) async fn addresses(
+    pub async fn addresses(
         &self,
         owner: &(impl Hash + Sync),
         host: &str,
@@ -101,10 +101,11 @@ fn ask_system(host: &str) -> io::Result<Vec<IpAddr>> {
     Ok((host, 0_u16).to_socket_addrs()?.map(|found| found.ip()).collect())
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
+#[allow(clippy::unwrap_used, reason = "only tests call these")]
 impl HostLookups {
     /// Lookups in which `live.test` is 192.0.2.7. Those of other names block until the sender is dropped, and fail.
-    pub(crate) fn fake() -> (Self, std::sync::mpsc::Sender<()>) {
+    pub fn fake() -> (Self, std::sync::mpsc::Sender<()>) {
         let (silence, receiver) = std::sync::mpsc::channel::<()>();
         let receiver = parking_lot::Mutex::new(receiver);
         let resolve = move |host: &str| -> io::Result<Vec<IpAddr>> {
@@ -117,7 +118,7 @@ impl HostLookups {
     }
 
     /// Takes all permits of `owner` with lookups that the caller has given up.
-    pub(crate) async fn exhaust(&self, owner: &(impl Hash + Sync)) {
+    pub async fn exhaust(&self, owner: &(impl Hash + Sync)) {
         for number in 0..MAX_PER_OWNER {
             self.addresses(owner, &format!("dead{number}.test"), Duration::ZERO).await.unwrap_err();
         }

@@ -11,19 +11,19 @@ use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Socket, Type};
 
 /// True if the host lacks this address. A host that may bind any address, as for a floating one, lacks none.
-pub(crate) fn is_missing(mut address: SocketAddr) -> bool {
+pub fn is_missing(mut address: SocketAddr) -> bool {
     address.set_port(0);
     UdpSocket::bind(address)
         .is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable || lacks_ip_version(&error))
 }
 
 /// True if a socket could not be made because the kernel runs without its IP version.
-pub(crate) fn lacks_ip_version(error: &io::Error) -> bool {
+pub fn lacks_ip_version(error: &io::Error) -> bool {
     error.raw_os_error() == Some(libc::EAFNOSUPPORT)
 }
 
 /// Lets a socket of either IP version bind, and send from, an address that no interface has.
-pub(crate) fn allow_missing_address(socket: &impl AsFd) {
+pub fn allow_missing_address(socket: &impl AsFd) {
     // A sandbox may lack the option, which matters only if `bind` then fails.
     if let Err(error) = setsockopt(socket, sockopt::IpFreebind, &true) {
         tracing::debug!(%error, "failed to set IP_FREEBIND");
@@ -31,7 +31,7 @@ pub(crate) fn allow_missing_address(socket: &impl AsFd) {
 }
 
 /// Binds the socket of an HTTP listener. An IPv6 address may be missing, because a failure here stops DNS too.
-pub(crate) fn bind_http(address: SocketAddr) -> io::Result<Socket> {
+pub fn bind_http(address: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     // Connections of the last process may still be in TIME_WAIT.
     socket.set_reuse_address(true)?;
@@ -43,7 +43,7 @@ pub(crate) fn bind_http(address: SocketAddr) -> io::Result<Socket> {
 }
 
 /// Like [`bind_http`], and accepts connections.
-pub(crate) fn listen_http(address: SocketAddr) -> io::Result<TcpListener> {
+pub fn listen_http(address: SocketAddr) -> io::Result<TcpListener> {
     const BACKLOG: i32 = 4096;
     let socket = bind_http(address)?;
     socket.listen(BACKLOG)?;

@@ -10,13 +10,11 @@ use tokio_util::task::TaskTracker;
 
 /// Runs `task` on the current runtime, as [`tokio::spawn`] does.
 #[track_caller]
-pub(crate) fn spawn_boxed<T: Send + 'static>(
-    task: impl Future<Output = T> + Send + 'static,
-) -> JoinHandle<T> {
+pub fn spawn_boxed<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(task.boxed())
 }
 
-pub(crate) trait SpawnBoxed {
+pub trait SpawnBoxed {
     /// Runs `task`, as the type's own `spawn` does.
     fn spawn_boxed<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static)
     -> JoinHandle<T>;

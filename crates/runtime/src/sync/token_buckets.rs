@@ -11,7 +11,7 @@ use super::bounded::Bounded;
 const MAX_BUCKETS: usize = 10_000;
 
 #[derive(Debug)]
-pub(crate) struct TokenBuckets {
+pub struct TokenBuckets {
     per_second: f64,
     burst: f64,
     buckets: Mutex<Bounded<String, Bucket>>,
@@ -26,14 +26,14 @@ struct Bucket {
 
 impl TokenBuckets {
     /// Returns `None` (no limit) if `per_second` is zero. `burst` is the bucket capacity.
-    pub(crate) fn new(per_second: u32, burst: u32) -> Option<Self> {
+    pub fn new(per_second: u32, burst: u32) -> Option<Self> {
         let (per_second, burst) = (f64::from(per_second), f64::from(burst.max(1)));
         (per_second > 0.0).then(|| Self { per_second, burst, buckets: Mutex::new(Bounded::new(MAX_BUCKETS)) })
     }
 
     /// Takes a token, or reserves one of the next `ahead`, and returns the time until it is due. If those are all
     /// reserved, the error is the time until the next token that is not.
-    pub(crate) fn reserve(&self, key: &str, ahead: u32) -> Result<Duration, Duration> {
+    pub fn reserve(&self, key: &str, ahead: u32) -> Result<Duration, Duration> {
         let now = Instant::now();
         let mut buckets = self.buckets.lock();
         let Some(bucket) = buckets.get_mut(key) else {

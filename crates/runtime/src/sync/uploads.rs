@@ -20,7 +20,7 @@ const MAX_UPLOADS: usize = 256;
 
 /// Why a part was refused. The upload is dropped with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum UploadError {
+pub enum UploadError {
     /// The earlier parts are not here.
     Missing,
     /// The upload exceeds the size limit.
@@ -31,7 +31,7 @@ pub(crate) enum UploadError {
 
 /// The unfinished uploads of one receiver, oldest first.
 #[derive(Debug)]
-pub(crate) struct Uploads<T> {
+pub struct Uploads<T> {
     open: Arc<Mutex<Vec<Upload<T>>>>,
     max_bytes: usize,
     max_total_bytes: usize,
@@ -46,12 +46,12 @@ struct Upload<T> {
 }
 
 impl<T: Send + 'static> Uploads<T> {
-    pub(crate) fn new(max_bytes: usize, max_total_bytes: usize) -> Self {
+    pub fn new(max_bytes: usize, max_total_bytes: usize) -> Self {
         Self { open: Arc::default(), max_bytes, max_total_bytes }
     }
 
     /// Adds part number `index`, counted from 0. Requires a tokio runtime.
-    pub(crate) fn add(&self, id: Uuid, index: u32, part: T, bytes: usize) -> Result<(), UploadError> {
+    pub fn add(&self, id: Uuid, index: u32, part: T, bytes: usize) -> Result<(), UploadError> {
         let mut open = self.open.lock();
         if index == 0 && open.iter().all(|upload| upload.id != id) {
             if open.len() >= MAX_UPLOADS {
@@ -80,7 +80,7 @@ impl<T: Send + 'static> Uploads<T> {
     }
 
     /// Removes an upload and returns its parts, of which there must be `count`.
-    pub(crate) fn take(&self, id: Uuid, count: u32) -> Result<Vec<T>, UploadError> {
+    pub fn take(&self, id: Uuid, count: u32) -> Result<Vec<T>, UploadError> {
         let mut open = self.open.lock();
         let parts = open.iter().position(|upload| upload.id == id).map(|at| open.remove(at).parts);
         Some(parts.unwrap_or_default())

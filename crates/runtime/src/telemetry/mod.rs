@@ -8,12 +8,13 @@
 mod buffer;
 mod journal;
 mod json;
-pub(crate) mod metrics;
-pub(crate) mod operation;
-pub(crate) mod traces;
+pub mod metrics;
+pub mod operation;
+pub mod traces;
 
 use std::io::{self, IsTerminal};
 
+use ordain_config::{InvalidLogFilter, LogConfig, LogFormat, log_filter};
 use tracing::subscriber::SetGlobalDefaultError;
 use tracing::{Level, Subscriber};
 use tracing_subscriber::filter::{FilterExt as _, filter_fn};
@@ -24,18 +25,17 @@ use tracing_subscriber::{Layer, Registry, fmt};
 
 use self::buffer::LogBuffer;
 pub use self::buffer::Logging;
-use crate::config::{InvalidLogFilter, LogConfig, LogFormat, log_filter};
 
 /// The AMQP client logs whole messages and, at trace level, credentials, so it is always filtered out.
 const SUPPRESSED_TARGET: &str = "lapin";
 /// The target of the lines by which a request can be followed through central and a worker.
-pub(crate) const REQUEST_LOG: &str = "ordain::request";
+pub const REQUEST_LOG: &str = "ordain::request";
 
 /// Where a deployment records metrics and spans. Cheap to clone. The default records nothing.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Telemetry {
-    pub(crate) metrics: metrics::Metrics,
-    pub(crate) tracer: traces::Tracer,
+pub struct Telemetry {
+    pub metrics: metrics::Metrics,
+    pub tracer: traces::Tracer,
 }
 
 /// Logging could not be set up.
@@ -89,7 +89,6 @@ pub fn init_with_writer(
 }
 
 /// Writes a line to standard error, with the priority of `level` if that is the journal. A failure is ignored.
-#[doc(hidden)]
 pub fn print_stderr(level: Level, line: &str) {
     let line = format!("{line}\n").into_bytes();
     let line = if journal::is_stderr() { journal::with_priority(level, &line) } else { line };
@@ -217,7 +216,7 @@ mod tests {
     #[test]
     fn directives_filter_log_lines() {
         assert_eq!(logged(false, "warn"), "");
-        assert_eq!(logged(false, "warn,ordain::telemetry=debug").lines().count(), 2);
+        assert_eq!(logged(false, "warn,ordain_runtime::telemetry=debug").lines().count(), 2);
         let error = subscriber(true, false, "info,ordain=loud", io::sink).err().unwrap();
         assert!(error.to_string().contains("info,ordain=loud"));
     }

@@ -5,9 +5,8 @@
 
 use std::cell::RefCell;
 
+use ordain_domain::ids::ProjectId;
 use tokio::time::Instant;
-
-use crate::domain::ids::ProjectId;
 
 /// As many as share a batch.
 const MAX_PROJECTS: usize = 32;
@@ -20,10 +19,10 @@ struct Operation {
 
 /// The caller of a request that a service did not start by itself.
 #[derive(Debug, Clone)]
-pub(crate) struct Tenant {
-    pub(crate) project: Option<ProjectId>,
+pub struct Tenant {
+    pub project: Option<ProjectId>,
     /// `None` for a write, which may have to finish what it has committed, and so checks its deadline itself.
-    pub(crate) deadline: Option<Instant>,
+    pub deadline: Option<Instant>,
 }
 
 tokio::task_local! {
@@ -31,7 +30,7 @@ tokio::task_local! {
 }
 
 /// Runs `work` as the operation `name`. Tasks that it spawns are not part of it.
-pub(crate) fn scope<F: Future>(
+pub fn scope<F: Future>(
     name: &'static str,
     project: Option<ProjectId>,
     work: F,
@@ -40,7 +39,7 @@ pub(crate) fn scope<F: Future>(
 }
 
 /// Like [`scope`], for the handler of a message, which may be a tenant's.
-pub(crate) fn scope_of_request<F: Future>(
+pub fn scope_of_request<F: Future>(
     name: &'static str,
     project: Option<ProjectId>,
     tenant: Option<Tenant>,
@@ -50,12 +49,12 @@ pub(crate) fn scope_of_request<F: Future>(
 }
 
 /// The tenant whose request the current task handles.
-pub(crate) fn tenant() -> Option<Tenant> {
+pub fn tenant() -> Option<Tenant> {
     CURRENT.try_with(|operation| operation.tenant.clone()).ok().flatten()
 }
 
 /// Adds a project that the current operation works for.
-pub(crate) fn add_project(project: Option<&ProjectId>) {
+pub fn add_project(project: Option<&ProjectId>) {
     let _outside_an_operation = CURRENT.try_with(|operation| {
         let mut projects = operation.projects.borrow_mut();
         let is_new = |project: &&ProjectId| projects.len() < MAX_PROJECTS && !projects.contains(project);
@@ -65,7 +64,7 @@ pub(crate) fn add_project(project: Option<&ProjectId>) {
 }
 
 /// The name of the current operation, and its projects separated by commas.
-pub(crate) fn current() -> (&'static str, String) {
+pub fn current() -> (&'static str, String) {
     let read = |operation: &Operation| {
         let projects = operation.projects.borrow();
         (operation.name, Vec::from_iter(projects.iter().map(ProjectId::as_str)).join(","))

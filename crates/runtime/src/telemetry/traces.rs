@@ -17,30 +17,30 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub(crate) use opentelemetry::trace::SpanKind;
+pub use opentelemetry::trace::SpanKind;
 use opentelemetry::trace::{SpanContext, SpanId, Status, TraceFlags, TraceId, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue, Value};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
+use ordain_domain::rng;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::metrics::Samples;
 use crate::clock::Clock;
-use crate::domain::rng;
 
 /// Spans that may wait for the exporter.
 const QUEUE_CAPACITY: usize = 8192;
 
 /// Identifies a span of a sampled trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SpanRef {
-    pub(crate) trace: u128,
-    pub(crate) span: u64,
+pub struct SpanRef {
+    pub trace: u128,
+    pub span: u64,
 }
 
 /// Starts spans. Cheap to clone. The default is disabled and starts none.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Tracer(Option<Arc<Shared>>);
+pub struct Tracer(Option<Arc<Shared>>);
 
 #[derive(Debug)]
 struct Shared {
@@ -52,23 +52,23 @@ struct Shared {
 
 /// What became of ended spans.
 #[derive(Debug, Default)]
-pub(crate) struct SpanCounts {
-    pub(crate) exported: AtomicU64,
+pub struct SpanCounts {
+    pub exported: AtomicU64,
     /// The collector was unreachable or refused them.
-    pub(crate) failed: AtomicU64,
+    pub failed: AtomicU64,
     /// The queue was full.
     dropped: AtomicU64,
 }
 
 /// The exporter's end of the queue.
 #[derive(Debug)]
-pub(crate) struct SpanQueue {
-    pub(crate) spans: mpsc::Receiver<SpanData>,
-    pub(crate) counts: Arc<SpanCounts>,
+pub struct SpanQueue {
+    pub spans: mpsc::Receiver<SpanData>,
+    pub counts: Arc<SpanCounts>,
 }
 
 impl SpanCounts {
-    pub(crate) fn collect(&self, samples: &mut Samples) {
+    pub fn collect(&self, samples: &mut Samples) {
         let spans = samples.counter("ordain_trace_spans", "Ended spans, by what became of them.");
         for (outcome, count) in
             [("exported", &self.exported), ("failed", &self.failed), ("dropped", &self.dropped)]
@@ -79,14 +79,14 @@ impl SpanCounts {
 }
 
 impl Tracer {
-    pub(crate) fn enabled(sample_percentage: u8, clock: Clock) -> (Self, SpanQueue) {
+    pub fn enabled(sample_percentage: u8, clock: Clock) -> (Self, SpanQueue) {
         let ((queue, spans), counts) = (mpsc::channel(QUEUE_CAPACITY), Arc::<SpanCounts>::default());
         let shared = Shared { queue, counts: Arc::clone(&counts), sample_percentage, clock };
         (Self(Some(Arc::new(shared))), SpanQueue { spans, counts })
     }
 
     /// Starts a new trace, if it is sampled.
-    pub(crate) fn root(&self, kind: SpanKind) -> Option<Span> {
+    pub fn root(&self, kind: SpanKind) -> Option<Span> {
         let shared = self.0.as_ref()?;
         let is_sampled = rng::random::<u32>() % 100 < u32::from(shared.sample_percentage);
         is_sampled
@@ -94,14 +94,14 @@ impl Tracer {
     }
 
     /// Starts a span, if there is a parent.
-    pub(crate) fn child(&self, parent: Option<SpanRef>, kind: SpanKind) -> Option<Span> {
+    pub fn child(&self, parent: Option<SpanRef>, kind: SpanKind) -> Option<Span> {
         Some(Span::start(self.0.as_ref()?, parent?, kind))
     }
 }
 
 /// An operation in progress.
 #[derive(Debug)]
-pub(crate) struct Span(Box<OpenSpan>);
+pub struct Span(Box<OpenSpan>);
 
 #[derive(Debug)]
 struct OpenSpan {
@@ -132,12 +132,12 @@ impl Span {
         }))
     }
 
-    pub(crate) fn id(&self) -> SpanRef {
+    pub fn id(&self) -> SpanRef {
         self.0.id
     }
 
     /// Starts a child that began at `started`, or with this span if that is `None` or earlier.
-    pub(crate) fn child_since(&self, started: Option<Instant>, kind: SpanKind) -> Self {
+    pub fn child_since(&self, started: Option<Instant>, kind: SpanKind) -> Self {
         let mut child = Self::start(&self.0.shared, self.id(), kind);
         let offset =
             started.map_or(Duration::ZERO, |started| started.saturating_duration_since(self.0.started));
@@ -145,18 +145,18 @@ impl Span {
         child
     }
 
-    pub(crate) fn name(&mut self, name: impl Into<Cow<'static, str>>) -> &mut Self {
+    pub fn name(&mut self, name: impl Into<Cow<'static, str>>) -> &mut Self {
         self.0.name = name.into();
         self
     }
 
-    pub(crate) fn set(&mut self, key: &'static str, value: impl Into<Value>) -> &mut Self {
+    pub fn set(&mut self, key: &'static str, value: impl Into<Value>) -> &mut Self {
         self.0.attributes.push(KeyValue::new(key, value));
         self
     }
 
     /// Marks the operation as failed.
-    pub(crate) fn fail(&mut self, reason: impl Into<Cow<'static, str>>) {
+    pub fn fail(&mut self, reason: impl Into<Cow<'static, str>>) {
         self.0.status = Status::error(reason);
     }
 }

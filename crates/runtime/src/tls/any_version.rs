@@ -27,7 +27,7 @@ fn version_1_key(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKeyInf
 }
 
 /// A client's certificate chain and key. Fails if the key is not that of the first certificate.
-pub(crate) fn identity(
+pub fn identity(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<Arc<SingleCertAndKey>, Error> {
@@ -42,7 +42,7 @@ pub(crate) fn identity(
 }
 
 /// Checks that the peer of a TLS 1.2 handshake has the certificate's key.
-pub(crate) fn verify_tls12_signature(
+pub fn verify_tls12_signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
@@ -63,7 +63,7 @@ pub(crate) fn verify_tls12_signature(
 }
 
 /// Checks that the peer of a TLS 1.3 handshake has the certificate's key.
-pub(crate) fn verify_tls13_signature(
+pub fn verify_tls13_signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,

@@ -1,6 +1,6 @@
 //! What all TLS clients and servers share: ring as the crypto provider, and the reading of certificates.
 
-pub(crate) mod any_version;
+pub mod any_version;
 
 use std::io;
 use std::path::Path;
@@ -14,19 +14,19 @@ use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion, WantsVerifier,
 };
 
-pub(crate) fn provider() -> Arc<CryptoProvider> {
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// Begins the configuration of a client.
-pub(crate) fn client(
+pub fn client(
     versions: &[&'static SupportedProtocolVersion],
 ) -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, rustls::Error> {
     ClientConfig::builder_with_provider(provider()).with_protocol_versions(versions)
 }
 
 /// A server for TLS 1.2 and 1.3 that offers these ALPN protocols and asks for no client certificate.
-pub(crate) fn server(
+pub fn server(
     certificate: Arc<dyn ResolvesServerCert>,
     protocols: &[&[u8]],
 ) -> io::Result<Arc<ServerConfig>> {
@@ -37,12 +37,12 @@ pub(crate) fn server(
 }
 
 /// The certificates of a PEM file, which may be none.
-pub(crate) fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, pem::Error> {
+pub fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, pem::Error> {
     CertificateDer::pem_file_iter(file)?.collect()
 }
 
 /// The authorities of a PEM file, which may be none.
-pub(crate) fn file_roots(file: &Path) -> io::Result<RootCertStore> {
+pub fn file_roots(file: &Path) -> io::Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(file).map_err(io::Error::other)? {
         roots.add(certificate).map_err(io::Error::other)?;
@@ -51,7 +51,7 @@ pub(crate) fn file_roots(file: &Path) -> io::Result<RootCertStore> {
 }
 
 /// The system's authorities, which may be none.
-pub(crate) fn system_roots() -> RootCertStore {
+pub fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     roots

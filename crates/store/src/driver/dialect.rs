@@ -14,7 +14,7 @@ pub enum Dialect {
 impl Dialect {
     /// Query suffix that locks the selected rows of table alias `z` until the transaction ends.
     #[must_use]
-    pub const fn for_update(self) -> &'static str {
+    pub(crate) const fn for_update(self) -> &'static str {
         match self {
             Self::Sqlite => "",
             Self::Postgres => " FOR UPDATE OF z",
@@ -23,7 +23,7 @@ impl Dialect {
 
     /// Like [`Self::for_update`], but skips rows locked by other transactions.
     #[must_use]
-    pub const fn for_update_if_free(self) -> &'static str {
+    pub(crate) const fn for_update_if_free(self) -> &'static str {
         match self {
             Self::Sqlite => "",
             Self::Postgres => " FOR UPDATE OF z SKIP LOCKED",
@@ -33,7 +33,7 @@ impl Dialect {
     /// Names of the shared and exclusive transaction-level advisory lock functions, or `None` if the engine has only
     /// one writer. Advisory locks guard against concurrent inserts, which row locks cannot do.
     #[must_use]
-    pub const fn advisory_locks(self) -> Option<(&'static str, &'static str)> {
+    pub(crate) const fn advisory_locks(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::Sqlite => None,
             Self::Postgres => Some(("pg_advisory_xact_lock_shared", "pg_advisory_xact_lock")),
@@ -75,7 +75,7 @@ impl Dialect {
 
     /// A FROM item that expands a column holding a JSON array of strings into one row per element, as `d.value`.
     #[must_use]
-    pub fn each_text(self, column: &str) -> String {
+    pub(crate) fn each_text(self, column: &str) -> String {
         match self {
             Self::Sqlite => format!("json_each({column}) AS d"),
             Self::Postgres => format!("jsonb_array_elements_text({column}::jsonb) AS d (value)"),

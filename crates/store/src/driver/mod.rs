@@ -21,7 +21,7 @@ use futures::future::BoxFuture;
 pub use self::dialect::Dialect;
 pub use self::postgres::PostgresDriver;
 pub(super) use self::postgres::failure;
-pub(crate) use self::postgres::url as postgres_url;
+pub use self::postgres::url as postgres_url;
 pub use self::sqlite::SqliteDriver;
 use super::error::StoreError;
 use super::row::Row;
@@ -202,7 +202,7 @@ fn already_durable() -> Kept {
 
 /// Convenience methods for the repositories.
 impl dyn Tx + '_ {
-    pub(crate) async fn rows(
+    pub async fn rows(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -211,7 +211,7 @@ impl dyn Tx + '_ {
     }
 
     /// Returns the first row, if any.
-    pub(crate) async fn row(
+    pub async fn row(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -220,7 +220,7 @@ impl dyn Tx + '_ {
     }
 
     /// Returns column `n` of a single-row result.
-    pub(crate) async fn count(
+    pub async fn count(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -231,7 +231,7 @@ impl dyn Tx + '_ {
         }
     }
 
-    pub(crate) async fn run(
+    pub async fn run(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -240,7 +240,7 @@ impl dyn Tx + '_ {
     }
 
     /// Runs a statement whose result is not needed. It may be deferred until the commit.
-    pub(crate) async fn defer(
+    pub async fn defer(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -271,7 +271,7 @@ impl dyn Tx + '_ {
     }
 
     /// Marks the transaction rollback-only because a row changed since it was read, and returns the error.
-    pub(crate) fn stale(&mut self, what: &str) -> StoreError {
+    pub fn stale(&mut self, what: &str) -> StoreError {
         let error = stale(what);
         self.doom(error.clone());
         error

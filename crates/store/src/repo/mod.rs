@@ -13,19 +13,19 @@
 
 use std::borrow::Cow;
 
-pub(crate) use self::changes::{activity, journal_usage};
+pub use self::changes::{activity, journal_usage};
 pub use self::changes::{differences, history, journal, versions};
-pub(crate) use self::derived::{aliases, catalogs, delegations};
-pub(crate) use self::guards::identity;
+pub use self::derived::{aliases, catalogs, delegations};
+pub use self::guards::identity;
 pub use self::guards::{fences, idempotency};
 #[cfg(feature = "testing")]
-pub(crate) use self::jobs::due_times;
+pub use self::jobs::due_times;
 pub use self::jobs::{imports, outbox, refreshes, tasks};
-pub(crate) use self::list::indexed::{Effort, ListError};
+pub use self::list::indexed::{Effort, ListError};
 pub use self::list::tombstones;
 pub use self::propagation::{claims, nameserver_states, pool_work, pools};
-pub(crate) use self::propagation::{former_sources, lagging, survey, zone_problems};
-pub(crate) use self::publication::{key_holds, next_versions, occlusion, serial_checks, zone_states};
+pub use self::propagation::{former_sources, lagging, survey, zone_problems};
+pub use self::publication::{key_holds, next_versions, occlusion, serial_checks, zone_states};
 pub use self::publication::{published, publishing};
 use super::row::Row;
 use super::value::Value;
@@ -40,7 +40,7 @@ mod publication;
 mod shards;
 
 pub mod admin;
-pub(crate) mod dnssec;
+pub mod dnssec;
 pub mod ownership;
 pub mod recordsets;
 pub mod zones;

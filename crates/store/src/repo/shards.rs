@@ -4,8 +4,9 @@
 
 use std::ops::RangeInclusive;
 
-use crate::domain::service::periodic::shard::Shard;
-use crate::store::sql::Query;
+use ordain_domain::service::periodic::shard::Shard;
+
+use crate::sql::Query;
 
 /// Appends a condition that `column` is in one of the ranges.
 pub(super) fn and_in(query: &mut Query, column: &str, ranges: &[RangeInclusive<Shard>]) {

@@ -2,33 +2,33 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{
+    BlacklistId, InstanceId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId,
+    TldId, TransferAcceptId, TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
+};
+use ordain_domain::service::instances::status::Health;
+use ordain_domain::tenancy::ownership_transfer::{TransferKey, TransferStatus};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Source;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_domain::zone::task::{TaskKind, TaskStatus};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{
-    BlacklistId, InstanceId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TaskId,
-    TldId, TransferAcceptId, TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
-};
-use crate::domain::service::instances::status::Health;
-use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferStatus};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Source;
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::task::{TaskKind, TaskStatus};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::{Value, json};
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::{Value, json};
 
 /// A type that is stored in one column.
-pub(in crate::store) trait Column: Sized {
+pub(crate) trait Column: Sized {
     fn read(row: &mut Row, column: &str) -> Result<Self, StoreError>;
     fn value(&self) -> Result<Value, StoreError>;
 }

@@ -9,13 +9,14 @@
 mod column;
 pub(super) mod text;
 
+use ordain_domain::time::Timestamp;
+
 pub(super) use self::column::Column;
 pub(super) use self::text::statement;
 use super::driver::Tx;
 use super::error::StoreError;
 use super::row::Row;
 use super::value::{Value, args};
-use crate::domain::time::Timestamp;
 
 /// A struct that is stored as one row of a table whose key is `id`. Implement it with [`columns`].
 pub(super) trait Table: Sized + Send + Sync {
@@ -79,8 +80,8 @@ macro_rules! columns {
         $(inserted($this:ident $(, $extra:ident: $extra_kind:ty)*) { $($derived:ident = $value:expr),+ $(,)? })?
         $(given { $($given:ident: $given_kind:ty),+ $(,)? })?
     ) => { const _: () = {
-        use $crate::store::table::{Column, Table, columns, statement};
-        use $crate::store::{Row, StoreError, Value};
+        use $crate::table::{Column, Table, columns, statement};
+        use $crate::{Row, StoreError, Value};
 
         columns!(@sql $alias;
             fixed $(columns!(@name $fixed $($fixed_as)?)),*;
@@ -134,7 +135,7 @@ macro_rules! columns {
             }
         }
 
-        $(impl $crate::store::table::Versioned for $kind {
+        $(impl $crate::table::Versioned for $kind {
             const NOUN: &'static str = $noun;
             const UPDATE: &'static str = statement!(
                 "UPDATE ", $table, " SET ", ASSIGNMENTS,
@@ -145,7 +146,7 @@ macro_rules! columns {
                 (self.id.into(), self.version)
             }
 
-            fn mark_updated(&mut self, now: $crate::domain::time::Timestamp) {
+            fn mark_updated(&mut self, now: ordain_domain::time::Timestamp) {
                 self.version += 1;
                 self.updated_at = Some(now);
             }

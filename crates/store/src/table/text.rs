@@ -4,17 +4,17 @@
 macro_rules! statement {
     ($($part:expr),+ $(,)?) => {{
         const PARTS: &[&str] = &[$($part),+];
-        const LENGTH: usize = $crate::store::table::text::join::<0>(PARTS).1;
-        const OCTETS: &[u8] = &$crate::store::table::text::join::<LENGTH>(PARTS).0;
-        const TEXT: &str = $crate::store::table::text::as_str(OCTETS);
+        const LENGTH: usize = $crate::table::text::join::<0>(PARTS).1;
+        const OCTETS: &[u8] = &$crate::table::text::join::<LENGTH>(PARTS).0;
+        const TEXT: &str = $crate::table::text::as_str(OCTETS);
         TEXT
     }};
 }
-pub(in crate::store) use statement;
+pub(crate) use statement;
 
 /// Returns the first `N` octets of the text of [`statement`], and its whole length.
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
-pub(in crate::store) const fn join<const N: usize>(parts: &[&str]) -> ([u8; N], usize) {
+pub(crate) const fn join<const N: usize>(parts: &[&str]) -> ([u8; N], usize) {
     let mut text = [0; N];
     let mut length = 0;
     let mut parameter = greatest_parameter(parts);
@@ -72,7 +72,7 @@ const fn greatest_parameter(mut parts: &[&str]) -> usize {
 }
 
 #[expect(clippy::panic, reason = "runs at compile time")]
-pub(in crate::store) const fn as_str(octets: &[u8]) -> &str {
+pub(crate) const fn as_str(octets: &[u8]) -> &str {
     match str::from_utf8(octets) {
         Ok(text) => text,
         Err(_) => panic!("joined strings are UTF-8"),

@@ -7,22 +7,23 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::{NameserverId, TsigKeyId};
+use ordain_domain::pool::joining;
+use ordain_domain::service::problems::alarm::{self, BACKUP, Failure, LastBackup};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::Source;
+use ordain_store::repo::admin::{alarms, backups, statuses, tsig_keys};
+use ordain_store::repo::{identity, lagging, pools, zone_problems, zones};
+use ordain_store::{Store, StoreError, Tx};
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::alarms::{
     FindNotifyKeys, FindOutsideServers, FindServerProbes, GetLastBackup, OutsideServer, ReportServer,
     ServerProbe,
 };
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::{NameserverId, TsigKeyId};
-use crate::domain::pool::joining;
-use crate::domain::service::problems::alarm::{self, BACKUP, Failure, LastBackup};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::Source;
-use crate::store::repo::admin::{alarms, backups, statuses, tsig_keys};
-use crate::store::repo::{identity, lagging, pools, zone_problems, zones};
-use crate::store::{Store, StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// The number of zones that a probe queries a name server for. The server counts as failing only if it serves none of

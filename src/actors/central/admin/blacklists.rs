@@ -1,18 +1,19 @@
 //! Handlers for blacklist entries, which are patterns of forbidden zone names.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::BlacklistId;
+use ordain_domain::page::Page;
+use ordain_domain::tenancy::blacklist_entry::Blacklist;
+use ordain_store::StoreError;
+use ordain_store::repo::admin::blacklists;
+
 use crate::actors::central::api::blacklists::{
     CreateBlacklist, DeleteBlacklist, FindBlacklists, GetBlacklist, UpdateBlacklist,
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::BlacklistId;
-use crate::domain::page::Page;
-use crate::domain::tenancy::blacklist_entry::Blacklist;
-use crate::store::StoreError;
-use crate::store::repo::admin::blacklists;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<CreateBlacklist> for CentralService {

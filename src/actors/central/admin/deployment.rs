@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::service::guards::database::{DatabaseState, ProcessDatabase, Timeline};
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_runtime::health::Health;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::identity;
 use tokio::time::Instant;
 
 use super::findings::FindingsReader;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::deployment::{DescribeDatabase, GetFindings, GetTimeline};
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::service::guards::database::{DatabaseState, ProcessDatabase, Timeline};
-use crate::domain::service::problems::causes;
-use crate::domain::service::problems::finding::Finding;
-use crate::health::Health;
-use crate::store::repo::admin::deployment;
-use crate::store::repo::identity;
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// How long [`DescribeDatabase`] waits for the database before it answers with the id alone.

@@ -6,25 +6,26 @@
 
 use std::time::Duration;
 
+use ordain_config::{Settings, TransportKind};
+use ordain_domain::auth::token_expiry;
+use ordain_domain::dnssec::schedule::CLOCK_TOLERANCE;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::ns_addresses::not_joined;
+use ordain_domain::service::instances::verdict::{self, MAX_MISSED_HEARTBEATS};
+use ordain_domain::service::problems::alarm::{self, BACKUP, GRACE_HEARTBEATS};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::{causes, lost_hosts, servers, setup};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::Source;
+use ordain_store::repo::admin::trouble::{self, Affected};
+use ordain_store::repo::admin::{alarms, deployment, ending_tokens, overview, statuses};
+use ordain_store::repo::{key_holds, pools, zones};
+use ordain_store::{Dialect, Store, StoreError, Tx, replication};
+
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::propagation::detailed_reason;
-use crate::config::{Settings, TransportKind};
-use crate::domain::auth::token_expiry;
-use crate::domain::dnssec::schedule::CLOCK_TOLERANCE;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Pool;
-use crate::domain::pool::ns_addresses::not_joined;
-use crate::domain::service::instances::verdict::{self, MAX_MISSED_HEARTBEATS};
-use crate::domain::service::problems::alarm::{self, BACKUP, GRACE_HEARTBEATS};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::{causes, lost_hosts, servers, setup};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::Source;
-use crate::store::repo::admin::trouble::{self, Affected};
-use crate::store::repo::admin::{alarms, deployment, ending_tokens, overview, statuses};
-use crate::store::repo::{key_holds, pools, zones};
-use crate::store::{Dialect, Store, StoreError, Tx, replication};
 
 /// The findings name this many of the zones whose keys a restore has lost. All of them are in ERROR.
 const MAX_HELD_ZONES: u32 = 20;

@@ -1,8 +1,9 @@
 //! Handler for [`crate::actors::central::api::leases`].
 
+use ordain_store::repo::fences;
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::leases::FindGreatestToken;
-use crate::store::repo::fences;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<FindGreatestToken> for CentralService {

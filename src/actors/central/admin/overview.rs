@@ -2,23 +2,24 @@
 //!
 //! Invariant: the replies span all projects and name internal addresses, so they need the rules for both.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::pool::{Nameserver, Pool};
+use ordain_domain::service::problems::alarm::Alarm;
+use ordain_domain::service::problems::servers::{Failing, ProbeFailure, sources};
+use ordain_domain::service::statistics::activity::{self, ActivityStep};
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::admin::overview::{self, Backlog};
+use ordain_store::repo::admin::{alarms, statuses};
+use ordain_store::repo::{pools, zones};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::propagation::{
     ErrorZone, GetActivity, GetPropagationOverview, PoolLag, PropagationOverview, ServerLag,
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::propagation::detailed_reason;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::service::problems::alarm::Alarm;
-use crate::domain::service::problems::servers::{Failing, ProbeFailure, sources};
-use crate::domain::service::statistics::activity::{self, ActivityStep};
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::overview::{self, Backlog};
-use crate::store::repo::admin::{alarms, statuses};
-use crate::store::repo::{pools, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 const MAX_ERROR_ZONES: u64 = 50;

@@ -13,6 +13,28 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use ordain_config::Settings;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::dnssec::DNSKEY;
+use ordain_domain::dnssec::key::Key;
+use ordain_domain::dnssec::lifecycle::Wait;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::ns_addresses;
+use ordain_domain::service::problems::alarm::{self, Alarm, Failure};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::parent::{self, Child, LastVerdict, Problem, State, Verdict};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_store::repo::admin::{alarms, deployment, statuses, trouble};
+use ordain_store::repo::zones::parent_verdicts;
+use ordain_store::repo::{aliases, dnssec, pools, recordsets, zones};
+use ordain_store::{StoreError, Tx};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::alarms::store_result;
@@ -21,28 +43,6 @@ use crate::actors::central::api::parent::{CheckDelegation, GetZoneHealth, ZoneHe
 use crate::actors::central::dnssec::parent_check::{MAX_WAIT, ParentLookups};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::config::Settings;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::DNSKEY;
-use crate::domain::dnssec::key::Key;
-use crate::domain::dnssec::lifecycle::Wait;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::ns_addresses;
-use crate::domain::service::problems::alarm::{self, Alarm, Failure};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::parent::{self, Child, LastVerdict, Problem, State, Verdict};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::{alarms, deployment, statuses, trouble};
-use crate::store::repo::zones::parent_verdicts;
-use crate::store::repo::{aliases, dnssec, pools, recordsets, zones};
-use crate::store::{StoreError, Tx};
-use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::transport::{Cx, Fault, FaultCode, Handle, Open};
 
 /// With [`PAUSE`], a project gets at most 8 checks a second, and all projects together 64.
@@ -339,14 +339,14 @@ async fn records(
 mod tests {
     use std::sync::Arc;
 
+    use ordain_domain::auth::policy::{Policy, PolicyInForce};
+    use ordain_runtime::clock::Clock;
+    use ordain_store::Store;
+    use ordain_store::fixtures::{at, zone};
     use uuid::Uuid;
 
     use super::*;
     use crate::actors::central::CentralDependencies;
-    use crate::clock::Clock;
-    use crate::domain::auth::policy::{Policy, PolicyInForce};
-    use crate::store::Store;
-    use crate::store::suite::fixtures::{at, zone};
     use crate::transport::{InProcess, Transport, TransportExt as _};
 
     fn id(number: u128) -> ZoneId {

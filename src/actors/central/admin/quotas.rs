@@ -4,16 +4,17 @@
 //! - Reading or setting another project's quotas needs the all-projects flag, whatever the role. Resetting does not.
 //! - With the `noop` driver, per-project quotas are neither stored nor read.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::tenancy::quota::{Quotas, Usage};
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::zones::usage;
+
 use crate::actors::central::api::details::{GetQuotaUsage, GetZoneQuotas};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::actors::central::api::zones::GetQuotas;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::ProjectId;
-use crate::domain::tenancy::quota::{Quotas, Usage};
-use crate::store::repo::admin::quotas;
-use crate::store::repo::zones::usage;
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<GetProjectQuotas> for CentralService {

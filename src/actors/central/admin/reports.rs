@@ -1,15 +1,16 @@
 //! Handlers for [`crate::actors::central::api::reports`].
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::page::Scope;
+use ordain_store::repo::admin::reports;
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::reports::{Count, Counted, FindTenants, GetTenant};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
-use crate::domain::page::Scope;
-use crate::store::repo::admin::reports;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<Count> for CentralService {

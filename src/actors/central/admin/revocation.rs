@@ -4,16 +4,17 @@
 //! - A token and its keys end in one transaction, whatever projects and zones the keys are in.
 //! - A caller learns only the number of those keys that it could not list.
 
+use ordain_domain::auth::made_key::{KeyFate, KeyKind, MadeKey};
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::StaticTokenId;
+use ordain_store::repo::admin::api_tokens;
+use ordain_store::repo::admin::token_keys::{self, Maker};
+
 use super::tokens::not_found;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::tokens::{DeleteToken, DeleteTokenKeepingKeys, FindTokenKeys, TokenKeys};
 use crate::actors::central::notifications::{Event, resource};
-use crate::domain::auth::made_key::{KeyFate, KeyKind, MadeKey};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::StaticTokenId;
-use crate::store::repo::admin::api_tokens;
-use crate::store::repo::admin::token_keys::{self, Maker};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_LISTED_KEYS: usize = 1000;

@@ -4,6 +4,17 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::ServiceStatusId;
+use ordain_domain::page::Page;
+use ordain_domain::service::instances::places;
+use ordain_domain::service::instances::status::ServiceStatus;
+use ordain_domain::service::problems::setup;
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::admin::statuses;
+use ordain_store::repo::{fences, idempotency};
+use ordain_store::{StoreError, Tx};
 use tokio::time::Instant;
 
 use crate::actors::central::api::lists::MdnsReadsLists;
@@ -13,17 +24,6 @@ use crate::actors::central::api::services::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::ServiceStatusId;
-use crate::domain::page::Page;
-use crate::domain::service::instances::places;
-use crate::domain::service::instances::status::ServiceStatus;
-use crate::domain::service::problems::setup;
-use crate::domain::time::Timestamp;
-use crate::store::repo::admin::statuses;
-use crate::store::repo::{fences, idempotency};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// An instance with a heartbeat this recent may have got its lease after the list of leases was read.

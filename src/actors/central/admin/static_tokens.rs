@@ -1,10 +1,11 @@
 //! Handler for [`crate::actors::central::api::static_tokens`].
 
+use ordain_domain::auth::static_token::StaticToken;
+use ordain_store::repo::admin::static_tokens;
+
 use super::tokens::log_expired;
 use crate::actors::central::api::static_tokens::FindStaticToken;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::static_token::StaticToken;
-use crate::store::repo::admin::static_tokens;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<FindStaticToken> for CentralService {

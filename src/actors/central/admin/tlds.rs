@@ -1,16 +1,17 @@
 //! Handlers for the top-level domains under which zones may be created.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::TldId;
+use ordain_domain::page::Page;
+use ordain_domain::tenancy::tld::Tld;
+use ordain_store::StoreError;
+use ordain_store::repo::admin::tlds;
+
 use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, UpdateTld};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::TldId;
-use crate::domain::page::Page;
-use crate::domain::tenancy::tld::Tld;
-use crate::store::StoreError;
-use crate::store::repo::admin::tlds;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<CreateTld> for CentralService {

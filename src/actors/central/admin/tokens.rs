@@ -7,6 +7,21 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::api_token::{ApiToken, TokenRule};
+use ordain_domain::auth::creator::readable_name;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::auth::token_expiry::is_renewable;
+use ordain_domain::auth::{renewal, roles};
+use ordain_domain::dns::name_pattern::may_match_in;
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::page::{Page, Scope};
+use ordain_domain::suggestion::printable;
+use ordain_domain::time::Timestamp;
+use ordain_store::Tx;
+use ordain_store::repo::admin::api_tokens;
+use ordain_store::repo::zones;
+
 use crate::actors::central::api::creators::{
     CreateTokenBy, FindTokenCreators, IssueSignInTokenTo, NewToken, TokenCreator,
 };
@@ -17,20 +32,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::api_token::{ApiToken, TokenRule};
-use crate::domain::auth::creator::readable_name;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::auth::token_expiry::is_renewable;
-use crate::domain::auth::{renewal, roles};
-use crate::domain::dns::name_pattern::may_match_in;
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::page::{Page, Scope};
-use crate::domain::suggestion::printable;
-use crate::domain::time::Timestamp;
-use crate::store::Tx;
-use crate::store::repo::admin::api_tokens;
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// A token's last use is written at most this often, so that reads do not become writes.

@@ -3,6 +3,17 @@
 //! Invariants: a key refers to an existing pool or zone. Secrets go only to authorized callers, never into
 //! notifications or stored idempotency results.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::tsig_key::{TsigKey, TsigScope};
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::page::Page;
+use ordain_domain::zone::ZoneKind;
+use ordain_store::repo::admin::{token_keys, tsig_keys};
+use ordain_store::repo::refreshes;
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
 };
@@ -11,16 +22,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::creators::lock_token;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::page::Page;
-use crate::domain::zone::ZoneKind;
-use crate::store::repo::admin::{token_keys, tsig_keys};
-use crate::store::repo::refreshes;
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const ZONES_PER_PAGE: usize = 1000;

@@ -1,14 +1,15 @@
 //! Applies the limit of `[alias]` to writes.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::occlusion::Write;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::Tx;
+use ordain_store::repo::aliases;
+
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::Zone;
-use crate::domain::zone::occlusion::Write;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::Tx;
-use crate::store::repo::aliases;
 use crate::transport::Fault;
 
 impl CentralService {

@@ -7,19 +7,20 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::rng;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::zone::alias::refresh::{Alias, Lookup};
+use ordain_store::repo::aliases::Stored;
+use ordain_store::repo::{aliases, recordsets, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::loops::is_loop;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::aliases::{DueAliases, DueTarget, FindDueAliases, ReportAliasLookups};
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::writer::ZoneWriter;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::rng;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::zone::alias::refresh::{Alias, Lookup};
-use crate::store::repo::aliases::Stored;
-use crate::store::repo::{aliases, recordsets, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// What a lookup makes of one alias.

@@ -4,12 +4,12 @@
 
 use std::collections::HashSet;
 
-use crate::domain::dns::name::Name;
-use crate::domain::zone::alias::refresh::Lookup;
-use crate::domain::zone::lookup::{self, Located};
-use crate::store::repo::aliases::{self, Stored};
-use crate::store::repo::occlusion;
-use crate::store::{StoreError, Tx};
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::alias::refresh::Lookup;
+use ordain_domain::zone::lookup::{self, Located};
+use ordain_store::repo::aliases::{self, Stored};
+use ordain_store::repo::occlusion;
+use ordain_store::{StoreError, Tx};
 
 /// Maximum aliases that are followed.
 const MAX_HOPS: usize = 8;

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::zone::alias::AliasError;
+use ordain_domain::zone::alias::refresh::Status;
+use ordain_domain::zone::occlusion::Cuts;
+use ordain_store::repo::{aliases, occlusion};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::aliases::GetAliasStatuses;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::alias::AliasError;
-use crate::domain::zone::alias::refresh::Status;
-use crate::domain::zone::occlusion::Cuts;
-use crate::store::repo::{aliases, occlusion};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<GetAliasStatuses> for CentralService {

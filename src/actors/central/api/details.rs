@@ -1,16 +1,16 @@
 //! Reads that add to the replies of other messages, whose layouts are fixed.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use ordain_domain::page::BoundedPage;
+use ordain_domain::tenancy::inherited::Inherited;
+use ordain_domain::tenancy::quota::{Quotas, Usage};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::recordsets::FindRecordsets;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::page::BoundedPage;
-use crate::domain::tenancy::inherited::Inherited;
-use crate::domain::tenancy::quota::{Quotas, Usage};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
 use crate::rpcs;
 use crate::transport::Open;
 

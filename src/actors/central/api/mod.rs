@@ -21,22 +21,31 @@ mod zone;
 mod zone_files;
 
 pub(crate) use self::admin::survey;
+#[doc(hidden)]
 pub use self::admin::{blacklists, pools, quotas, reports, tlds};
 pub(crate) use self::credentials::{creators, tokens, update_keys};
+#[doc(hidden)]
 pub use self::credentials::{static_tokens, tsig_keys};
 pub(crate) use self::managed_records::{aliases, neutron_ptrs};
+#[doc(hidden)]
 pub use self::managed_records::{floating_ips, sink};
-pub(crate) use self::operations::{alarms, deployment};
-pub use self::operations::{inbox, leases, outbox, services};
+pub(crate) use self::operations::alarms;
+#[doc(hidden)]
+pub use self::operations::{deployment, inbox, leases, outbox, services};
+#[doc(hidden)]
 pub use self::ownership::{shares, transfers};
 pub(crate) use self::records::{activity, file_changes, powerdns};
+#[doc(hidden)]
 pub use self::records::{changes, lookups, recordsets, updates};
+#[doc(hidden)]
 pub use self::signed_zones::dnssec;
 pub(crate) use self::signed_zones::signing;
-pub(crate) use self::workers::{audit, lists, refresh};
-pub use self::workers::{ixfr, propagation, status, work};
+pub(crate) use self::workers::refresh;
+#[doc(hidden)]
+pub use self::workers::{audit, ixfr, lists, propagation, status, work};
 pub use self::zone::zones;
 pub(crate) use self::zone::{apex, deleted_zones, make_primary, parent, warnings, zone_status};
+#[doc(hidden)]
 pub use self::zone_files::{imports, tasks};
 use crate::actors::tables::tables;
 use crate::transport::{Cx, Fault, Service};

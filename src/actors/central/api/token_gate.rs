@@ -2,10 +2,13 @@
 //!
 //! Three short lists say what is open to a token with rules, and all else is closed: the operations marked
 //! `within_rules` in the route table, the messages in this file, and the policy rules in
-//! `domain/auth/restrictions.rs`.
+//! `crates/domain/src/auth/restrictions.rs`.
 //!
 //! Invariant: the gate belongs to the service [`super::Central`], so every route to it has the gate, whatever state is
 //! mounted. A message that is not in [`WITHIN_RULES`], such as a new one, is closed to such a caller.
+
+use ordain_domain::auth::identity::CallerFlags;
+use ordain_domain::auth::restrictions::BEYOND_RULES;
 
 use super::activity::{FindChanges, FindChangesByOrigin, FindHistoryWithoutKeys};
 use super::apex::{GetZoneNs, GetZoneSoa};
@@ -20,8 +23,6 @@ use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRec
 use super::warnings::{CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
-use crate::domain::auth::identity::CallerFlags;
-use crate::domain::auth::restrictions::BEYOND_RULES;
 use crate::transport::{Cx, Fault, Message as _};
 
 /// The messages whose handlers apply a caller's rules. Such a handler gets its zone through `visible`, `lock_visible` or

@@ -1,22 +1,23 @@
 //! Tells workers what to ask in DNS for the signed zones that are due.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dnssec::lifecycle::Wait;
+use ordain_domain::dnssec::served::Expected;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Nameserver;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+use ordain_store::repo::dnssec::{self, State};
+use ordain_store::repo::{pools, versions, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::steps::hosted_parent;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::signing::{DueCheck, FindDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dnssec::lifecycle::Wait;
-use crate::domain::dnssec::served::Expected;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Nameserver;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::store::repo::dnssec::{self, State};
-use crate::store::repo::{pools, versions, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<FindDnssecChecks> for CentralService {

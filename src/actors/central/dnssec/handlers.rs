@@ -1,5 +1,19 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::given_keys::Known;
+use ordain_domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::dnssec::schedule::MAX_CACHE_SECONDS;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::parent::key_check::{self, Answer};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::dnssec::{self, State};
+use ordain_store::repo::{key_holds, pools};
+
 use super::parent::{current_answer, may_remove_key};
 use super::{begin_version, check_pool, conflict, expect_delegated_children, moment};
 use crate::actors::central::api::dnssec::FindDnssecEvents;
@@ -11,19 +25,6 @@ use crate::actors::central::repair::newer_copies;
 use crate::actors::central::writer::author;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::given_keys::Known;
-use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::dnssec::schedule::MAX_CACHE_SECONDS;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::parent::key_check::{self, Answer};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::dnssec::{self, State};
-use crate::store::repo::{key_holds, pools};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<GetSigning> for CentralService {

@@ -5,25 +5,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::canonical::{hashed_owner, position};
+use ordain_domain::dnssec::key::{SigningError, SigningKey};
+use ordain_domain::dnssec::owner::Owner;
+use ordain_domain::dnssec::schedule::{MAX_CACHE_SECONDS, SIGNING_TIME_PRECISION, Schedule};
+use ordain_domain::dnssec::signer::{Change, Draft, Parameters, Task};
+use ordain_domain::dnssec::{Denial, extent};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::publication::soa_text;
+use ordain_store::repo::dnssec::sources::{self, Sources};
+use ordain_store::repo::dnssec::{self, Signed, State, owners};
+use ordain_store::repo::{pools, recordsets, serial_checks, zones};
+use ordain_store::{StoreError, Tx};
 use thiserror::Error;
-
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::canonical::{hashed_owner, position};
-use crate::domain::dnssec::key::{SigningError, SigningKey};
-use crate::domain::dnssec::owner::Owner;
-use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, SIGNING_TIME_PRECISION, Schedule};
-use crate::domain::dnssec::signer::{Change, Draft, Parameters, Task};
-use crate::domain::dnssec::{Denial, extent};
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::publication::soa_text;
-use crate::store::repo::dnssec::sources::{self, Sources};
-use crate::store::repo::dnssec::{self, Signed, State, owners};
-use crate::store::repo::{pools, recordsets, serial_checks, zones};
-use crate::store::{StoreError, Tx};
 
 /// Names renewed per version, so that a renewal travels by IXFR.
 const RENEWAL_SLICE: u32 = 1000;
@@ -229,7 +228,7 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, Failure> {
     // No seed fixes the timing of another thread.
     #[cfg(feature = "testing")]
-    if crate::domain::rng::seeded::is_set() {
+    if ordain_domain::rng::seeded::is_set() {
         return Ok(work()?);
     }
     let done = tokio::task::spawn_blocking(work).await;

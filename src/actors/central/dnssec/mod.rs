@@ -30,24 +30,25 @@ mod steps;
 pub(super) mod undelete;
 mod warnings;
 
+use ordain_domain::dnssec::canonical::fits_nsec3;
+use ordain_domain::dnssec::key::SigningError;
+use ordain_domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Policy};
+use ordain_domain::dnssec::served::pool_refusal;
+use ordain_domain::dnssec::start::Start;
+use ordain_domain::dnssec::{Denial, POOL_ATTRIBUTE};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Pool;
+use ordain_domain::service::guards::fitness::Activity;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::dnssec::{self, State, sources};
+use ordain_store::repo::zones;
+use ordain_store::{Store, StoreError, Tx};
+
 use super::delegations;
 use super::error::CentralError;
 use super::writer::record_author;
-use crate::domain::dnssec::canonical::fits_nsec3;
-use crate::domain::dnssec::key::SigningError;
-use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Policy};
-use crate::domain::dnssec::served::pool_refusal;
-use crate::domain::dnssec::start::Start;
-use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Pool;
-use crate::domain::service::guards::fitness::Activity;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::history::Author;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::dnssec::{self, State, sources};
-use crate::store::repo::zones;
-use crate::store::{Store, StoreError, Tx};
 use crate::transport::Fault;
 
 impl From<SigningError> for CentralError {

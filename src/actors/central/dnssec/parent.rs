@@ -5,25 +5,26 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dnssec::lifecycle::{Lifecycle, Wait};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::parent::Parent;
+use ordain_domain::zone::parent::key_check::{self, Answer};
+use ordain_store::repo::dnssec::{self, State};
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
+
 use super::steps::hosted_parent;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::parent::MayTakeOver;
 use crate::actors::central::api::signing::{Checked, Request};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::lifecycle::{Lifecycle, Wait};
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::parent::Parent;
-use crate::domain::zone::parent::key_check::{self, Answer};
-use crate::store::repo::dnssec::{self, State};
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<MayTakeOver> for CentralService {

@@ -2,20 +2,21 @@
 //!
 //! Invariant: each zone is signed with those keys before this returns, so that mdns never serves it without them.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::lifecycle::Wait;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::serial_check::Cause;
+use ordain_runtime::clock::Clock;
+use ordain_store::contents::StoredZone;
+use ordain_store::repo::dnssec::{self, Signed, State};
+use ordain_store::repo::{key_holds, serial_checks, zones};
+use ordain_store::{Store, StoreError, Tx};
+
 use super::signer::{Signer, Start};
 use super::warnings;
 use crate::actors::central::delegations;
 use crate::actors::central::repair::{restore, serials};
-use crate::clock::Clock;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::lifecycle::Wait;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::Cause;
-use crate::store::contents::StoredZone;
-use crate::store::repo::dnssec::{self, Signed, State};
-use crate::store::repo::{key_holds, serial_checks, zones};
-use crate::store::{Store, StoreError, Tx};
 
 /// Gives each zone its keys from `zones`, which were read from the database that is being replaced. Returns what owners
 /// must correct in hosted parents, such as DS records that they wrote themselves. An error names the zone and the

@@ -11,6 +11,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dnssec::key::SigningError;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::status::{Outcome, Progress, Verdict};
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_runtime::telemetry::operation;
+use ordain_store::repo::dnssec::{self, Signed, State, owners};
+use ordain_store::repo::next_versions::write_version;
+use ordain_store::repo::{publishing, versions, zones};
+use ordain_store::{Mode, Store, StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -20,18 +32,6 @@ use tracing::Instrument as _;
 
 use super::job::{self, Failure, Snapshot, Version};
 use crate::actors::central::delegations;
-use crate::clock::Clock;
-use crate::domain::dnssec::key::SigningError;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::status::{Outcome, Progress, Verdict};
-use crate::store::repo::dnssec::{self, Signed, State, owners};
-use crate::store::repo::next_versions::write_version;
-use crate::store::repo::{publishing, versions, zones};
-use crate::store::{Mode, Store, StoreError, Tx};
-use crate::sync::spawn::spawn_boxed;
-use crate::telemetry::operation;
 
 /// Zones that are being signed or wait for their turn.
 const MAX_JOBS: usize = 1024;
@@ -233,9 +233,10 @@ async fn record_failure(
 
 #[cfg(all(test, feature = "testing"))]
 mod tests {
+    use ordain_domain::dnssec::schedule::Schedule;
+    use ordain_store::fixtures::{at, zone};
+
     use super::*;
-    use crate::domain::dnssec::schedule::Schedule;
-    use crate::store::suite::fixtures::{at, zone};
 
     #[tokio::test]
     async fn signatures_are_committed_only_if_valid_by_the_database_clock() {

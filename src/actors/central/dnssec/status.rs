@@ -2,6 +2,19 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::Options;
+use ordain_domain::dnssec::key::Key;
+use ordain_domain::dnssec::lifecycle::{Cohort, Phase, Wait};
+use ordain_domain::dnssec::served::Obstacle;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_store::repo::dnssec::{self, Signed, State, sources};
+use ordain_store::repo::{key_holds, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::warnings;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::details::{FindSigningStates, SigningState};
@@ -9,18 +22,6 @@ use crate::actors::central::api::dnssec::{Awaited, DnssecStatus, KeyStatus};
 use crate::actors::central::api::signing::Signing;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::Options;
-use crate::domain::dnssec::key::Key;
-use crate::domain::dnssec::lifecycle::{Cohort, Phase, Wait};
-use crate::domain::dnssec::served::Obstacle;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::repo::dnssec::{self, Signed, State, sources};
-use crate::store::repo::{key_holds, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// Zones per statement.

@@ -9,6 +9,24 @@
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::dnssec::lifecycle::{Lifecycle, Moment, Wait};
+use ordain_domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
+use ordain_domain::dnssec::served::Obstacle;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::serial_check::quiet_time;
+use ordain_store::repo::dnssec::{self, Signed, State, owners};
+use ordain_store::repo::identity;
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{fences, zones};
+use ordain_store::{StoreError, Tx};
 
 use super::{begin_version, moment};
 use crate::actors::central::api::dnssec::Observation;
@@ -16,24 +34,6 @@ use crate::actors::central::api::signing::{Checked, ReportDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::{CentralService, delegations};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::lifecycle::{Lifecycle, Moment, Wait};
-use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
-use crate::domain::dnssec::served::Obstacle;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::history::Author;
-use crate::domain::zone::parent::key_check::Answer;
-use crate::domain::zone::serial_check::quiet_time;
-use crate::store::repo::dnssec::{self, Signed, State, owners};
-use crate::store::repo::identity;
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{fences, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// After this time, a renewal that has not been published is requested again.

@@ -1,10 +1,11 @@
 //! Resumes the signing of an undeleted zone, with the keys and the rollover step that it had.
 
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_store::repo::dnssec::{self, owners};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::delegations;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::repo::dnssec::{self, owners};
-use crate::store::{StoreError, Tx};
 
 /// Has a locked zone signed whole, and updates the delegations of the children that it has now. Returns false if the
 /// zone is unsigned, so that the signer will not publish it.

@@ -1,8 +1,9 @@
 //! Finds what a hosted parent holds that keeps a zone from validating, and that only an owner can correct.
 
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::delegations::{closest_above, is_signed};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::{StoreError, Tx};
 
 /// The problems of a zone's delegation in the closest hosted zone above it, as sentences for its owner.
 pub(super) async fn of_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<String>, StoreError> {

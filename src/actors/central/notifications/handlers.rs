@@ -6,18 +6,19 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_store::repo::{fences, outbox, zones};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::outbox::{
     EmitExists, EmitFault, ForgetNotifications, Notification, OUTBOX_BUSY, Priority, TakeNotifications,
 };
 use crate::actors::central::error::CentralError;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::repo::{fences, outbox, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// Name of the fenced resource.

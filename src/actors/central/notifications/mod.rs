@@ -9,22 +9,22 @@ pub(super) mod resource;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::{NotificationsConfig, PayloadFormat};
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::tenancy::tld::Tld;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::admin::token_keys::EndedKeys;
+use ordain_store::repo::outbox::{self, Limit, Waiting};
+use ordain_store::{StoreError, Tx};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
 use self::payload::Change;
 use super::CentralService;
 use super::api::outbox::{EmitFault, Priority};
-use crate::config::{NotificationsConfig, PayloadFormat};
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::tenancy::tld::Tld;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::admin::token_keys::EndedKeys;
-use crate::store::repo::outbox::{self, Limit, Waiting};
-use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
 /// An event to publish. The update variants carry the old value, then the new one.
@@ -266,7 +266,7 @@ impl Notices {
     }
 
     /// Queues the event of a new TLD in `tx`.
-    pub(crate) async fn emit_tld_created(&self, tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
+    pub async fn emit_tld_created(&self, tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
         self.emit(tx, Event::of("dns.tld.create", resource::tld(tld)), tld.created_at).await
     }
 

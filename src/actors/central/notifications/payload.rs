@@ -5,14 +5,13 @@
 use std::borrow::Cow;
 
 use jiff::tz::TimeZone;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
 use serde_json::{Map, Value, json};
-
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ProjectId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
 
 fn format_time(at: Timestamp, separator: char) -> String {
     let moment = jiff::Timestamp::from_microsecond(at.micros()).unwrap_or_default();

@@ -2,19 +2,19 @@
 //!
 //! Invariants: field names match Designate's. TSIG secrets and transfer keys are never included.
 
+use ordain_domain::auth::api_token::{ApiToken, TokenRule};
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::pool::Pool;
+use ordain_domain::tenancy::blacklist_entry::Blacklist;
+use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};
+use ordain_domain::tenancy::share::Share;
+use ordain_domain::tenancy::tld::Tld;
+use ordain_domain::zone::task::Task;
+use ordain_domain::zone::update::key::UpdateKey;
 use serde_json::{Value, json};
 
 use super::payload::payload_time;
-use crate::domain::auth::api_token::{ApiToken, TokenRule};
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::ids::ProjectId;
-use crate::domain::pool::Pool;
-use crate::domain::tenancy::blacklist_entry::Blacklist;
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};
-use crate::domain::tenancy::share::Share;
-use crate::domain::tenancy::tld::Tld;
-use crate::domain::zone::task::Task;
-use crate::domain::zone::update::key::UpdateKey;
 
 pub(crate) fn tld(tld: &Tld) -> Value {
     json!({
@@ -124,7 +124,7 @@ pub(crate) fn transfer_accept(accept: &TransferAccept) -> Value {
 
 /// Includes only the fields that the API exposes.
 pub(crate) fn pool(pool: &Pool) -> Value {
-    let ns = |ns: &crate::domain::pool::NsRecord| json!({"hostname": ns.hostname.as_str(), "priority": ns.priority});
+    let ns = |ns: &ordain_domain::pool::NsRecord| json!({"hostname": ns.hostname.as_str(), "priority": ns.priority});
     json!({
         "id": pool.id.to_string(),
         "project_id": pool.project_id,

@@ -5,17 +5,18 @@
 //! - Only the two parties of a request learn which projects the zone is shared with.
 //! - A completed request shows none, because the former owner can still read it.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use ordain_domain::tenancy::inherited::{Inherited, MAX_SHARES};
+use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};
+use ordain_store::repo::ownership::inherited;
+use ordain_store::{StoreError, Tx};
+
 use super::transfer_requests::{is_party, target};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::details::{FindAcceptedAccess, FindOfferedAccess};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
-use crate::domain::auth::policy::Rule;
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::tenancy::inherited::{Inherited, MAX_SHARES};
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest};
-use crate::store::repo::ownership::inherited;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Records what a new request offers. The zone must be locked.

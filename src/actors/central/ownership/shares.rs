@@ -3,20 +3,21 @@
 //! Invariants: shares change under the zone's row lock, which serializes them with writes to the zone. A share cannot
 //! be deleted while its target project has recordsets or subzones in the zone, unless the zone's owner did not make it.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::{ProjectId, ShareId};
+use ordain_domain::page::{Page, Scope};
+use ordain_domain::tenancy::share::Share;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::{recordsets, zones};
+
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::{ProjectId, ShareId};
-use crate::domain::page::{Page, Scope};
-use crate::domain::tenancy::share::Share;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::ownership::shares;
-use crate::store::repo::{recordsets, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<ShareZone> for CentralService {

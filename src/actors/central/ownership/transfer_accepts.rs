@@ -2,6 +2,16 @@
 //!
 //! Invariants: one transaction checks the new owner's quota and updates the zone, its recordsets, request and accept.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::{ProjectId, TransferAcceptId};
+use ordain_domain::page::Page;
+use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferStatus};
+use ordain_domain::time::Timestamp;
+use ordain_store::Tx;
+use ordain_store::repo::ownership::{inherited, shares, transfer_accepts, transfer_requests};
+use ordain_store::repo::{recordsets, zones};
+
 use super::inherited::as_offered;
 use super::transfer_requests::target;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
@@ -11,15 +21,6 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::zones::{admission, apex_ns};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::{ProjectId, TransferAcceptId};
-use crate::domain::page::Page;
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferStatus};
-use crate::domain::time::Timestamp;
-use crate::store::Tx;
-use crate::store::repo::ownership::{inherited, shares, transfer_accepts, transfer_requests};
-use crate::store::repo::{recordsets, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<AcceptTransfer> for CentralService {

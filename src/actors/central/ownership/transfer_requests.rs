@@ -3,6 +3,14 @@
 //! Invariants: a zone has at most one active request. The key goes only to callers allowed to see the details, never
 //! into stored idempotency results.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::{ProjectId, TransferRequestId};
+use ordain_domain::page::{Page, Scope};
+use ordain_domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, TransferStatus};
+use ordain_domain::zone::ZoneKind;
+use ordain_store::StoreError;
+use ordain_store::repo::ownership::transfer_requests;
 use rand::Rng as _;
 
 use super::inherited::record_offer;
@@ -15,14 +23,6 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::{ProjectId, TransferRequestId};
-use crate::domain::page::{Page, Scope};
-use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, TransferStatus};
-use crate::domain::zone::ZoneKind;
-use crate::store::StoreError;
-use crate::store::repo::ownership::transfer_requests;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<CreateTransferRequest> for CentralService {

@@ -3,16 +3,17 @@
 //! Invariants: other projects' rows are invisible, even to admins, without the all-projects flag. Visibility is checked
 //! before the policy rule.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::page::Scope;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::recordsets::Located;
+
 use super::remote;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
-use crate::domain::page::Scope;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::Located;
 use crate::transport::{Cx, Fault};
 
 /// The projects whose rows the caller can see.

@@ -1,13 +1,14 @@
 //! Finds out who makes a token or a key.
 
+use ordain_domain::auth::creator::{Creator, readable_name};
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::page::Scope;
+use ordain_store::Tx;
+use ordain_store::repo::admin::api_tokens;
+use ordain_store::repo::admin::token_keys::{self, MadeWith};
+
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::creator::{Creator, readable_name};
-use crate::domain::auth::identity::Identity;
-use crate::domain::page::Scope;
-use crate::store::Tx;
-use crate::store::repo::admin::api_tokens;
-use crate::store::repo::admin::token_keys::{self, MadeWith};
 use crate::transport::{Cx, Fault};
 
 impl CentralService {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use ordain_domain::auth::policy::Question;
 
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Question;
 use crate::transport::{Cx, Fault, FaultCode, Handling, Payload, Run};
 
 /// Kind of the fault that carries a policy query to [`with_remote_policy`].

@@ -4,11 +4,12 @@
 //! - A zone outside the rules is reported as not found.
 //! - Rules only narrow: the checks of visibility and policy apply as well.
 
+use ordain_domain::auth::restrictions::WriteAccess;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+
 use crate::actors::central::refusals;
-use crate::domain::auth::restrictions::WriteAccess;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
 use crate::transport::{Cx, Fault};
 
 /// Fails with "not found" if the caller's rules leave out the zone.

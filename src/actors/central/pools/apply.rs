@@ -11,22 +11,21 @@
 //!   changed, so zones end up with the NS set of the last update.
 
 use futures::future::BoxFuture;
+use ordain_config::files::pool_file::{CatalogSpec, PoolSpec};
+use ordain_domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};
+use ordain_domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, joining};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ZoneKind;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::delegations::parents_among;
+use ordain_store::repo::{fences, pool_work, pools, zones};
+use ordain_store::{Store, StoreError, Tx};
 use thiserror::Error;
 
-pub use crate::actors::central::notifications::Notices;
-use crate::actors::central::{delegations, publishing};
-
 use super::catalog;
+pub use crate::actors::central::notifications::Notices;
 use crate::actors::central::writer::ZoneWriter;
-use crate::clock::Clock;
-use crate::config::files::pool_file::{CatalogSpec, PoolSpec};
-use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};
-use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, joining};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
-use crate::store::repo::delegations::parents_among;
-use crate::store::repo::{fences, pool_work, pools, zones};
-use crate::store::{Store, StoreError, Tx};
+use crate::actors::central::{delegations, publishing};
 
 /// Zones per transaction.
 const BATCH_SIZE: u32 = 100;
@@ -39,7 +38,7 @@ pub enum PoolUpdateError {
     #[error("pool {name} exists with the id {existing}, not {wanted}")]
     IdMismatch { name: String, existing: PoolId, wanted: PoolId },
     /// A pool to be deleted still has zones.
-    #[error("pool {name} still has {}", crate::domain::zone::count_text(.zones))]
+    #[error("pool {name} still has {}", ordain_domain::zone::count_text(.zones))]
     NotEmpty { name: String, zones: u64 },
     /// Zones need at least one NS record.
     #[error("pool {name} would have zones without any NS record")]
@@ -314,7 +313,7 @@ pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Ti
         description: spec.description.clone().or(base.description),
         attributes: spec.attributes.clone().unwrap_or(base.attributes),
         ns_records: spec.ns_records.as_ref().map_or(base.ns_records, |list| {
-            let new = |ns: &crate::config::files::pool_file::NsRecordSpec| NsRecord {
+            let new = |ns: &ordain_config::files::pool_file::NsRecordSpec| NsRecord {
                 id: NsRecordId::random(),
                 hostname: ns.hostname.clone(),
                 priority: ns.priority,
@@ -322,7 +321,7 @@ pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Ti
             list.iter().map(new).collect()
         }),
         nameservers: spec.nameservers.as_ref().map_or(base.nameservers, |list| {
-            let new = |ns: &crate::config::files::pool_file::NameserverSpec| Nameserver {
+            let new = |ns: &ordain_config::files::pool_file::NameserverSpec| Nameserver {
                 id: NameserverId::random(),
                 at: ns.at.clone(),
                 tsigkey_id: ns.tsigkey_id,
@@ -330,7 +329,7 @@ pub(crate) fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Ti
             list.iter().map(new).collect()
         }),
         targets: spec.targets.as_ref().map_or(base.targets, |list| {
-            list.iter().map(crate::config::files::pool_file::TargetSpec::to_target).collect()
+            list.iter().map(ordain_config::files::pool_file::TargetSpec::to_target).collect()
         }),
         also_notifies: spec.also_notifies.as_ref().map_or(base.also_notifies, |list| {
             list.iter().map(|at| AlsoNotify { id: AlsoNotifyId::random(), at: at.clone() }).collect()
@@ -350,7 +349,7 @@ pub(crate) fn same(old: &Pool, wanted: &Pool) -> bool {
             updated_at: None,
             ..pool.clone()
         };
-        crate::config::files::pool_text::print(&[pools::in_order(parts)])
+        ordain_config::files::pool_text::print(&[pools::in_order(parts)])
     };
     spec(old) == spec(wanted)
 }

@@ -9,25 +9,26 @@
 
 use std::collections::BTreeMap;
 
+use ordain_config::files::pool_file::CatalogSpec;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::soa;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, TsigKeyId, ZoneId};
+use ordain_domain::pool::catalog;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Outcome, Progress, Verdict};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::admin::{secret_keys, tsig_keys};
+use ordain_store::repo::{catalogs, pools, recordsets, versions, zones};
+use ordain_store::{Store, StoreError, Tx};
+
 use super::apply::PoolUpdateError;
-use crate::config::files::pool_file::CatalogSpec;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::soa;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
-use crate::domain::pool::catalog;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Outcome, Progress, Verdict};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::{secret_keys, tsig_keys};
-use crate::store::repo::{catalogs, pools, recordsets, versions, zones};
-use crate::store::{Store, StoreError, Tx};
 
 /// The attribute of a catalog zone that holds the id of its TSIG key.
-pub(crate) const KEY_ATTRIBUTE: &str = "tsigkey_id";
+pub const KEY_ATTRIBUTE: &str = "tsigkey_id";
 const CONTACT: &str = "hostmaster@catalog.invalid";
 
 /// Returns a pool's catalog as a pool file would specify it, including the key's secret.

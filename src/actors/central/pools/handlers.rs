@@ -5,6 +5,15 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{NsRecordId, PoolId};
+use ordain_domain::page::Page;
+use ordain_domain::pool::{NsRecord, Pool};
+use ordain_store::StoreError;
+use ordain_store::repo::{pools, zones};
+
 use super::apply::{Fence, PoolUpdateError, sync_ns_records};
 use crate::actors::central::api::pools::{
     CreatePool, DeletePool, FindPools, GetPool, PoolChanges, UpdatePool,
@@ -12,14 +21,6 @@ use crate::actors::central::api::pools::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{NsRecordId, PoolId};
-use crate::domain::page::Page;
-use crate::domain::pool::{NsRecord, Pool};
-use crate::store::StoreError;
-use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<CreatePool> for CentralService {

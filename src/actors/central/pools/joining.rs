@@ -1,12 +1,13 @@
-//! Gives a joining name server its NS record once it serves all zones; see [`crate::domain::pool::joining`].
+//! Gives a joining name server its NS record once it serves all zones; see [`ordain_domain::pool::joining`].
+
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::joining;
+use ordain_domain::time::Timestamp;
+use ordain_store::Tx;
+use ordain_store::repo::{lagging, pool_work, pools, zones};
 
 use super::apply::{self, Fence, PoolUpdateError};
 use crate::actors::central::CentralService;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::joining;
-use crate::domain::time::Timestamp;
-use crate::store::Tx;
-use crate::store::repo::{lagging, pool_work, pools, zones};
 
 /// The zones that one pass propagates again.
 const MAX_REPEATED: u32 = 500;

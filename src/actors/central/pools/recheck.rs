@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::serial_check::{Cause, serials_to_skip};
+use ordain_store::repo::admin::statuses;
+use ordain_store::repo::{serial_checks, zones};
+use ordain_store::{Store, StoreError, Tx};
+
 use crate::actors::central::repair::serials;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::{Cause, serials_to_skip};
-use crate::store::repo::admin::statuses;
-use crate::store::repo::{serial_checks, zones};
-use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
 const BATCH_SIZE: u32 = 500;

@@ -2,11 +2,12 @@
 //!
 //! Invariants: work resumes after the last committed batch, under the caller's fencing token.
 
+use ordain_store::repo::{fences, pool_work, pools as rows};
+
 use super::apply::{self, Fence, PoolUpdateError};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::error::CentralError;
-use crate::store::repo::{fences, pool_work, pools as rows};
 use crate::transport::{Cx, Fault, Handle};
 
 /// Name of the fenced resource.

@@ -4,15 +4,16 @@
 
 use std::collections::BTreeSet;
 
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, TargetId};
+use ordain_domain::pool::{Pool, Target};
+use ordain_domain::zone::count_text;
+use ordain_store::repo::pools;
+use ordain_store::{Store, StoreError};
+
 use super::apply::Change;
 use super::catalog;
-use crate::config::files::pool_file::PoolSpec;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, TargetId};
-use crate::domain::pool::{Pool, Target};
-use crate::domain::zone::count_text;
-use crate::store::repo::pools;
-use crate::store::{Store, StoreError};
 
 const DOCTOR: &str = "  the targets have not been tested: run `ordain doctor`\n";
 

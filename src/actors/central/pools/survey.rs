@@ -1,10 +1,11 @@
 //! Handler for [`crate::actors::central::api::survey`].
 
+use ordain_domain::pool::survey::PoolSurvey;
+use ordain_store::repo::survey;
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::survey::SurveyPools;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::pool::survey::PoolSurvey;
-use crate::store::repo::survey;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<SurveyPools> for CentralService {

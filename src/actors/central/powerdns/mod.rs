@@ -3,12 +3,13 @@
 mod reads;
 mod writes;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::zones;
+
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_access::visible;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::zones;
 use crate::transport::{Cx, FaultCode};
 
 /// The zones of this name that the caller can see, at most one per pool. Includes those being deleted.

@@ -4,6 +4,17 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{Direction, PageRequest, ZoneFilter, ZoneSortKey};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, alias};
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::{Effort, ListError, dnssec, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::same_name_zones;
 use crate::actors::central::api::powerdns::{
     ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, Rrset, Selection, ZoneContent, ZoneSummary,
@@ -12,16 +23,6 @@ use crate::actors::central::api::zones::FindZones;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{Direction, PageRequest, ZoneFilter, ZoneSortKey};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, alias};
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::repo::{Effort, ListError, dnssec, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_ZONES: usize = 20_000;

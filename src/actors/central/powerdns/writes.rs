@@ -4,6 +4,18 @@
 //!
 //! Invariants: each request is one transaction. Recordsets are written as a client's change set, with all its checks.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
+use ordain_domain::zone::ownership::Editor;
+use ordain_domain::zone::parent::key_check::{Answer, HOW_TO_FORCE};
+use ordain_domain::zone::powerdns::patch::{self, Parsed, PatchError, Plan, RrsetChange, SoaChanges};
+use ordain_domain::zone::{Zone, ZoneChanges};
+use ordain_store::Tx;
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::zones;
+
 use super::same_name_zones;
 use crate::actors::central::api::apex::UpdateZoneSoa;
 use crate::actors::central::api::changes::ApplyChangeset;
@@ -23,17 +35,6 @@ use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::creation::{self, Created, NewZone};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::ZoneId;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::domain::zone::ownership::Editor;
-use crate::domain::zone::parent::key_check::{Answer, HOW_TO_FORCE};
-use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, Plan, RrsetChange, SoaChanges};
-use crate::domain::zone::{Zone, ZoneChanges};
-use crate::store::Tx;
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
 /// The changes of a request, parsed and matched against the caller's rules.

@@ -1,16 +1,17 @@
 //! Keeps the members of a pool's catalog zone equal to the pool's zones.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::managed::Wanted;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::catalogs::{self, Membership};
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::writer::ZoneWriter;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::managed::Wanted;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::catalogs::{self, Membership};
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 
 /// Adds and removes members, whose zones the caller has locked. Returns true if the catalog changed.
 pub(crate) async fn set_members(

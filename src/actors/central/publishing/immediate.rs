@@ -2,17 +2,18 @@
 //!
 //! Invariant: the restrictions after a restore apply as they do to workers.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::serial_check::SerialCheck;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::next_versions;
+use ordain_store::repo::publishing::{self, PublishContext};
+use ordain_store::{StoreError, Tx};
+
 use super::Publishing;
 use super::transaction::NextSerial;
 use crate::actors::central::api::work::PoolVersion;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::serial_check::SerialCheck;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::next_versions;
-use crate::store::repo::publishing::{self, PublishContext};
-use crate::store::{StoreError, Tx};
 
 /// What publishing a locked zone needs besides its row.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 //! A worker claims a zone until it reports that nothing is left to do, or the claim expires.
 //!
 //! A worker's request runs the [`stages`], of which the first is the [`transaction`]. That transaction acts on what
-//! [`crate::domain::zone::publication::decide`] says about each zone. A dynamic update publishes in its own transaction
-//! ([`immediate`]), and the signer publishes signed zones. All three write with [`crate::store::repo::next_versions`].
+//! [`ordain_domain::zone::publication::decide`] says about each zone. A dynamic update publishes in its own transaction
+//! ([`immediate`]), and the signer publishes signed zones. All three write with [`ordain_store::repo::next_versions`].
 //!
 //! Even a lone change is published in a second transaction, so that a frozen worker does not delay it.
 
@@ -16,10 +16,11 @@ mod transaction;
 
 use std::sync::Arc;
 
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
+
 use self::pool_cache::PoolCache;
 use super::dnssec::signer::Signer;
-use crate::clock::Clock;
-use crate::store::Store;
 
 #[derive(Debug)]
 pub(crate) struct Publishing {

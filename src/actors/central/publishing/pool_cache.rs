@@ -3,14 +3,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_store::repo::{catalogs, former_sources, pools};
+use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 
 use crate::actors::central::api::work::PoolVersion;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::store::repo::{catalogs, former_sources, pools};
-use crate::store::{StoreError, Tx};
 
 /// The cache is cleared when it is full.
 const MAX_CACHED_POOLS: usize = 1024;

@@ -7,6 +7,9 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_store::StoreError;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Publishing;
@@ -15,9 +18,6 @@ use crate::actors::central::api::work::{PublishZones, Published, Selection, Zone
 use crate::actors::central::delegations;
 use crate::actors::central::dnssec::signer::Start;
 use crate::actors::central::repair::restore;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
 
 /// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
 const SIGNING_WAIT: Duration = Duration::from_millis(100);

@@ -12,24 +12,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::{Pool, catalog, outside};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::publication::{Decision, Facts, Request, decide, has_unfinished_transfer, soa_text};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::serial_check::{Cause, SerialCheck};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::catalogs::Membership;
+use ordain_store::repo::next_versions::{self, NextVersion};
+use ordain_store::repo::publishing::{self, Loaded, PublishContext};
+use ordain_store::repo::{claims, serial_checks};
+use ordain_store::{StoreError, Tx};
+
 use super::Publishing;
 use super::catalog::set_members;
 use super::pool_cache::CachedPool;
 use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Selection, ZoneState};
 use crate::actors::central::repair::serials::apply;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::{Pool, catalog, outside};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::publication::{Decision, Facts, Request, decide, has_unfinished_transfer, soa_text};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::serial_check::{Cause, SerialCheck};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::catalogs::Membership;
-use crate::store::repo::next_versions::{self, NextVersion};
-use crate::store::repo::publishing::{self, Loaded, PublishContext};
-use crate::store::repo::{claims, serial_checks};
-use crate::store::{StoreError, Tx};
 
 /// What one transaction leaves to do.
 #[derive(Debug, Default)]

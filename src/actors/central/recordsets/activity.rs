@@ -1,14 +1,15 @@
 //! The handlers for [`crate::actors::central::api::activity`].
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::zone::activity::{Changes, OriginFilter};
+use ordain_domain::zone::history::is_shortened;
+use ordain_store::repo::activity::Listing;
+
 use crate::actors::central::CentralService;
 use crate::actors::central::api::activity::{FindChanges, FindChangesByOrigin};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::policy::remote::combine_queries;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::zone::activity::{Changes, OriginFilter};
-use crate::domain::zone::history::is_shortened;
-use crate::store::repo::activity::Listing;
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<FindChanges> for CentralService {

@@ -15,6 +15,12 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::changeset::Applied;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_runtime::telemetry::operation;
+use ordain_store::repo::recordsets::{self, ChangeContext, ChangesetContext, RecordsetKey};
+use ordain_store::{StoreError, Tx};
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
@@ -28,12 +34,6 @@ use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::changeset::Applied;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext, RecordsetKey};
-use crate::store::{StoreError, Tx};
-use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
 /// A queued job and its reply channel.

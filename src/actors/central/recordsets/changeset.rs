@@ -6,6 +6,19 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
+use ordain_domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
+use ordain_domain::zone::ownership::{Editor, Operation, Refusal, Verdict};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::recordset_rules::PlacementError;
+use ordain_domain::zone::{Zone, alias};
+use ordain_store::Tx;
+use ordain_store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
+
 use super::prepared::Prepared;
 use super::restored::{self, Restored};
 use super::rules::{Breach, Request, Source, Surroundings, Write, refused};
@@ -16,18 +29,6 @@ use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
-use crate::domain::time::Timestamp;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
-use crate::domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
-use crate::domain::zone::ownership::{Editor, Operation, Refusal, Verdict};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::PlacementError;
-use crate::domain::zone::{Zone, alias};
-use crate::store::Tx;
-use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// The items of a change set, with what they are validated against.

@@ -4,21 +4,22 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::alias::ADDRESS_TYPES;
+use ordain_domain::zone::check::Set;
+use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, Reach};
+use ordain_domain::zone::check::dependents::Place;
+use ordain_domain::zone::occlusion::Served;
+use ordain_domain::zone::recordset_rules::is_delegation;
+use ordain_store::repo::occlusion;
+use ordain_store::repo::recordsets::dependents::Candidate;
+use ordain_store::repo::recordsets::{self, dependents};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::api::warnings::CheckWrite;
 use crate::actors::central::policy::authorize::has_direct_access;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::Set;
-use crate::domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, Reach};
-use crate::domain::zone::check::dependents::Place;
-use crate::domain::zone::occlusion::Served;
-use crate::domain::zone::recordset_rules::is_delegation;
-use crate::store::repo::occlusion;
-use crate::store::repo::recordsets::dependents::Candidate;
-use crate::store::repo::recordsets::{self, dependents};
-use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
 /// Recordsets that are parsed or checked before other tasks get the thread, which also answers DNS queries.

@@ -16,6 +16,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::violation::PathElement;
+use ordain_domain::zone::changeset::{Effect, Item, ItemOutcome, MAX_SMALL_ITEMS, Subject};
+use ordain_domain::zone::history::UPDATE_KEY_PREFIX;
+use ordain_domain::zone::update::key::{Grant, UpdateKey};
+use ordain_domain::zone::update::{self, Rules, UpdateError};
+use ordain_store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
+use ordain_store::repo::zones::update_keys;
+use ordain_store::{StoreError, Tx};
 use tokio::sync::oneshot;
 
 use super::changeset::Changeset;
@@ -29,16 +39,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::publishing::immediate::{FollowUp, Publisher};
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::ZoneId;
-use crate::domain::violation::PathElement;
-use crate::domain::zone::changeset::{Effect, Item, ItemOutcome, MAX_SMALL_ITEMS, Subject};
-use crate::domain::zone::history::UPDATE_KEY_PREFIX;
-use crate::domain::zone::update::key::{Grant, UpdateKey};
-use crate::domain::zone::update::{self, Rules, UpdateError};
-use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
-use crate::store::repo::zones::update_keys;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 type Outcome = Result<(), UpdateError>;

@@ -1,5 +1,13 @@
 //! Handlers for [`crate::actors::central::api::recordsets`].
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::page::{BoundedPage, FEW_ITEMS, MAX_ITEMS, Page};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::recordset_rules;
+use ordain_store::repo::recordsets::{Listing, Within};
+
 use super::job::Change;
 use super::rules;
 use crate::actors::central::api::details::FindBoundedPage;
@@ -10,13 +18,6 @@ use crate::actors::central::api::recordsets::{
 use crate::actors::central::policy::authorize::{has_direct_access, scope};
 use crate::actors::central::policy::token_rules;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::RecordsetId;
-use crate::domain::page::{BoundedPage, FEW_ITEMS, MAX_ITEMS, Page};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules;
-use crate::store::repo::recordsets::{Listing, Within};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 impl Handle<CreateRecordset> for CentralService {

@@ -1,5 +1,14 @@
 //! Handlers for [`crate::actors::central::api::changes`].
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Page;
+use ordain_domain::zone::changeset::Applied;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::{Since, ZoneChange};
+use ordain_store::repo::{history, versions};
+
 use super::rules::Source;
 use crate::actors::central::api::activity::FindHistoryWithoutKeys;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
@@ -7,14 +16,6 @@ use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::Page;
-use crate::domain::zone::changeset::Applied;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::{Since, ZoneChange};
-use crate::store::repo::{history, versions};
 use crate::transport::{Cx, Fault, Handle, Message as _};
 
 impl Handle<ApplyChangeset> for CentralService {

@@ -1,5 +1,10 @@
 //! The requests that [`super::batch`] queues, and their results.
 
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::zone::changeset::{self, Applied, Item};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::Status;
+use ordain_store::repo::recordsets::{ChangeContext, Subject};
 use serde::Serialize;
 use tracing::Span;
 
@@ -7,11 +12,6 @@ use super::prepared::Prepared;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
 use crate::actors::central::zones::lag::Lag;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::changeset::{self, Applied, Item};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::Status;
-use crate::store::repo::recordsets::{ChangeContext, Subject};
 use crate::transport::{Cx, Message as _};
 
 /// A request with its context.

@@ -6,6 +6,13 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::occlusion::{Additions, Conflict, Served, Write};
+use ordain_store::Tx;
+use ordain_store::repo::{Effort, ListError, occlusion};
+
 use super::scan::Scan;
 use super::warnings::{hidden_in_parent, searchable_parent};
 use crate::actors::central::CentralService;
@@ -15,12 +22,6 @@ use crate::actors::central::policy::authorize::has_direct_access;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::writer::ns_addresses;
 use crate::actors::central::zones::copied_ptrs;
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::occlusion::{Additions, Conflict, Served, Write};
-use crate::store::Tx;
-use crate::store::repo::{Effort, ListError, occlusion};
 use crate::transport::{Cx, Fault, Handle};
 
 /// The search for hidden recordsets stops at this number.

@@ -15,6 +15,16 @@
 //!   The write is refused until it has had that, so it can safely be tried again. The refusal never reaches the client.
 
 use futures::future::BoxFuture;
+use ordain_domain::auth::restrictions::WriteAccess;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
+use ordain_domain::zone::generation::Generation;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
+use ordain_store::Store;
+use ordain_store::repo::recordsets;
 use parking_lot::Mutex;
 
 use super::rules::Source;
@@ -22,16 +32,6 @@ use super::scan::Scan;
 use super::targets::Targets;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::changes::ApplyChangeset;
-use crate::domain::auth::restrictions::WriteAccess;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::Zone;
-use crate::domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
-use crate::domain::zone::generation::Generation;
-use crate::store::Store;
-use crate::store::repo::recordsets;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// A write is large if it has more than [`MAX_SMALL_ITEMS`] recordsets, or more bytes than this to parse and to match.

@@ -1,13 +1,14 @@
 //! Checks writes against the [limit on the bytes of a zone's records](record_bytes).
 
+use ordain_domain::tenancy::quota::Quotas;
+use ordain_domain::tenancy::record_bytes::{self, Bytes};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::Tx;
+use ordain_store::repo::recordsets;
+
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
 use crate::actors::central::writer::ZoneWriter;
-use crate::domain::tenancy::quota::Quotas;
-use crate::domain::tenancy::record_bytes::{self, Bytes};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::Tx;
-use crate::store::repo::recordsets;
 
 /// `writes` has each recordset before and after.
 pub(super) async fn check(

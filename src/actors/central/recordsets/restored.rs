@@ -4,14 +4,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::zone::Zone;
-use crate::domain::zone::changeset::{Item, Subject};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::ownership::FormerSet;
-use crate::store::repo::journal;
-use crate::store::repo::ownership::shares;
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::{StoreError, Tx};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::changeset::{Item, Subject};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::ownership::FormerSet;
+use ordain_store::repo::journal;
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::recordsets::RecordsetKey;
+use ordain_store::{StoreError, Tx};
 
 /// What the undone changes have lost.
 pub(crate) type Restored = HashMap<RecordsetKey, FormerSet>;

@@ -1,8 +1,8 @@
 //! Finds the reverse zone that answers for a floating IP's address, among the zones of all pools.
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::zone::Zone;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ProjectId};
+use ordain_domain::zone::Zone;
 
 /// Picks the closest zone of one pool from zones that are sorted closest first, then oldest first. That pool is `pool`,
 /// unless it has none of the zones: then the service's own zone named `usual` decides, or the oldest of that name.

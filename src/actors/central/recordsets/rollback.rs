@@ -15,6 +15,20 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::alias;
+use ordain_domain::zone::changeset::{Applied, Item, Step, Subject};
+use ordain_domain::zone::delta::{self, JournalEntry};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::ownership::{Editor, Manager, Operation, Verdict};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
+use ordain_store::repo::{history, journal};
+use ordain_store::{StoreError, Tx};
+
 use super::changeset::Changeset;
 use super::prepared::Prepared;
 use super::restored::{self, Restored};
@@ -24,19 +38,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::alias;
-use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
-use crate::domain::zone::delta::{self, JournalEntry};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::ownership::{Editor, Manager, Operation, Verdict};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
-use crate::store::repo::{history, journal};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
 /// Journal entries per read.

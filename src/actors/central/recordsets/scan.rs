@@ -9,6 +9,13 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::OnceLock;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::occlusion::{Additions, Conflict, Served};
+use ordain_store::repo::{journal, occlusion, zones};
+use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 
 use super::occlusion::MAX_HIDDEN;
@@ -16,13 +23,6 @@ use super::prepared::{self, Prepared};
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::occlusion::{Additions, Conflict, Served};
-use crate::store::repo::{journal, occlusion, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
 /// A zone of up to this many recordsets is scanned under its lock. The same number limits the names that a second

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::dnssec::canonical::position;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::update::Update;
-use crate::store::repo::dnssec::owners;
-use crate::store::{StoreError, Tx};
+use ordain_domain::dnssec::canonical::position;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::update::Update;
+use ordain_store::repo::dnssec::owners;
+use ordain_store::{StoreError, Tx};
 
 /// Returns the signer's RRsets as managed recordsets. Most updates mention none, and then nothing is read.
 pub(super) async fn load(

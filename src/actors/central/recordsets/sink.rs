@@ -9,25 +9,26 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, ResourceState};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::managed::Wanted;
+use ordain_domain::zone::ownership::Manager;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::occlusion::has_dname;
+use ordain_store::repo::recordsets::{self, ChangeContext, managed, sink as resources};
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::writable;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, ResourceState};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::managed::Wanted;
-use crate::domain::zone::ownership::Manager;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::occlusion::has_dname;
-use crate::store::repo::recordsets::{self, ChangeContext, managed, sink as resources};
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// Why a transaction is not committed.

@@ -17,22 +17,22 @@ use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::alias::refresh::Lookup;
+use ordain_domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
+use ordain_domain::zone::lookup::{self, Located};
+use ordain_domain::zone::occlusion::{Served, Write};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_runtime::sync::fair_limit::Limits;
+use ordain_store::repo::{aliases, occlusion};
+use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::{FirstAddresses, ZoneWriter};
 use crate::actors::worker::api::aliases::LookUpTargets;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias::refresh::Lookup;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, MAX_ADDRESSES};
-use crate::domain::zone::lookup::{self, Located};
-use crate::domain::zone::occlusion::{Served, Write};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::{aliases, occlusion};
-use crate::store::{StoreError, Tx};
-use crate::sync::fair_limit::Limits;
 use crate::transport::{Cx, Fault, leave_lane};
 
 /// Long enough for a second resolver to answer after the first has timed out.

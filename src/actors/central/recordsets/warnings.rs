@@ -6,25 +6,26 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::ns_addresses;
+use ordain_domain::zone::alias::ADDRESS_TYPES;
+use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
+use ordain_domain::zone::check::dependents::Place;
+use ordain_domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind, edit};
+use ordain_store::repo::recordsets::{self, RecordsetKey, checked};
+use ordain_store::repo::{Effort, ListError, aliases, pools, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::dependents::{self, MAX_SCANNED_SETS, SETS_PER_YIELD};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedPage};
 use crate::actors::central::policy::authorize::has_direct_access;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::ns_addresses;
-use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
-use crate::domain::zone::check::dependents::Place;
-use crate::domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind, edit};
-use crate::store::repo::recordsets::{self, RecordsetKey, checked};
-use crate::store::repo::{Effort, ListError, aliases, pools, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Recordsets per page of a zone's warnings.
@@ -314,9 +315,9 @@ pub(super) async fn with_names<T: Sync, R: Clone + Send>(
 #[cfg(test)]
 mod tests {
     use futures::FutureExt as _;
+    use ordain_store::fixtures;
 
     use super::*;
-    use crate::store::suite::fixtures;
 
     #[tokio::test]
     async fn parsing_a_page_lets_other_tasks_run() {

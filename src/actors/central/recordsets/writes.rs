@@ -2,16 +2,17 @@
 //!
 //! Invariant: a refusal writes nothing.
 
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ownership::{Editor, Operation, Verdict};
+use ordain_domain::zone::recordset::{Recordset, RecordsetChanges};
+use ordain_store::Tx;
+use ordain_store::repo::recordsets::{self, ChangeContext};
+
 use super::job::{Change, Job};
 use super::rules::{Request, Source, Surroundings, Write};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::ownership::{Editor, Operation, Verdict};
-use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
-use crate::store::Tx;
-use crate::store::repo::recordsets::{self, ChangeContext};
 
 impl CentralService {
     /// Validates and writes a change to a zone that the caller can see.

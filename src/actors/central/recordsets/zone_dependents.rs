@@ -1,16 +1,17 @@
 //! Lists the records of other zones that depend on a zone, for a user who is about to delete it.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::check::changes::{MAX_WARNINGS, Reach};
+use ordain_domain::zone::check::{Excerpt, Set, zone_dependents};
+use ordain_store::repo::{Effort, ListError};
+use ordain_store::{StoreError, Tx};
+
 use super::dependents;
 use super::warnings::with_names;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::{FindZoneDependents, ZoneDependents};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::zone::Zone;
-use crate::domain::zone::check::changes::{MAX_WARNINGS, Reach};
-use crate::domain::zone::check::{Excerpt, Set, zone_dependents};
-use crate::store::repo::{Effort, ListError};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<FindZoneDependents> for CentralService {

@@ -4,6 +4,29 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::served::{Expected, Obstacle};
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::page::Scope;
+use ordain_domain::pool::Nameserver;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::problems::servers::sources;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::Source;
+use ordain_domain::zone::serial_check::Cause;
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::task::TaskKind;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::admin::migrated;
+use ordain_store::repo::dnssec::{self, State};
+use ordain_store::repo::nameserver_states;
+use ordain_store::repo::{
+    catalogs, fences, former_sources, pools, published, serial_checks, tasks, zone_problems, zones,
+};
+use ordain_store::{StoreError, Tx};
+
 use super::restore;
 use super::serials::{apply, examine};
 use crate::actors::central::CentralService;
@@ -13,28 +36,6 @@ use crate::actors::central::api::audit::{
 };
 use crate::actors::central::api::signing::RepairSignatures;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::served::{Expected, Obstacle};
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::pool::Nameserver;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::service::problems::servers::sources;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::Source;
-use crate::domain::zone::serial_check::Cause;
-use crate::domain::zone::status::Status;
-use crate::domain::zone::task::TaskKind;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::migrated;
-use crate::store::repo::dnssec::{self, State};
-use crate::store::repo::nameserver_states;
-use crate::store::repo::{
-    catalogs, fences, former_sources, pools, published, serial_checks, tasks, zone_problems, zones,
-};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<FindAuditZones> for CentralService {

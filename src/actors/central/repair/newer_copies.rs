@@ -5,21 +5,22 @@
 
 use std::time::Duration;
 
+use ordain_domain::dnssec::key::Dnskey;
+use ordain_domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, OwnKeys, Treatment};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::serial_check::{Cause, SerialCheck, furthest_ahead};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::{dnssec, key_holds, pools, serial_checks, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::serials::apply;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::actors::central::delegations::closest_above;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dnssec::key::Dnskey;
-use crate::domain::dnssec::newer_copy::{Facts, KeyHold, NewerCopy, OwnKeys, Treatment};
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::serial_check::{Cause, SerialCheck, furthest_ahead};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{dnssec, key_holds, pools, serial_checks, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<ReportNewerCopies> for CentralService {

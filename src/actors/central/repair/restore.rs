@@ -3,11 +3,11 @@
 //! Invariant: the transaction that records the new identity starts a round of checks in every pool, and nothing is
 //! published before it.
 
-use crate::domain::time::Timestamp;
-use crate::domain::zone::serial_check::serials_to_skip;
-use crate::store::repo::admin::statuses;
-use crate::store::repo::{catalogs, identity, pools, serial_checks, zones};
-use crate::store::{Store, StoreError, Tx};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::serial_check::serials_to_skip;
+use ordain_store::repo::admin::statuses;
+use ordain_store::repo::{catalogs, identity, pools, serial_checks, zones};
+use ordain_store::{Store, StoreError, Tx};
 
 /// The zones that are compared with their name servers at once. More would delay users' changes, so the audit finds the
 /// others.

@@ -5,15 +5,16 @@
 //! - A zone does not become ACTIVE by a report in which a server is ahead.
 //! - The version that passes such a server is no IXFR from any earlier one, whose serials may name other data there.
 
+use ordain_domain::ids::NameserverId;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{Problem, Source};
+use ordain_domain::zone::serial_check::{self, Cause, Reaction, SerialCheck, ahead_of, has_own_serials};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::{pools, refreshes, serial_checks, versions, zone_problems, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::newer_copies;
-use crate::domain::ids::NameserverId;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{Problem, Source};
-use crate::domain::zone::serial_check::{self, Cause, Reaction, SerialCheck, ahead_of, has_own_serials};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{pools, refreshes, serial_checks, versions, zone_problems, zones};
-use crate::store::{StoreError, Tx};
 
 /// What the answers of a zone's name servers led to.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

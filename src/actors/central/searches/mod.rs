@@ -13,6 +13,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ordain_config::SearchConfig;
+use ordain_domain::ids::RequestId;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Refusal};
+use ordain_store::repo::{Effort, ListError};
+use ordain_store::{Store, Tx};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -20,11 +25,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::CentralService;
 use super::api::lookups::{CancelSearch, SEARCHES_BUSY};
-use crate::config::SearchConfig;
-use crate::domain::ids::RequestId;
-use crate::store::repo::{Effort, ListError};
-use crate::store::{Store, Tx};
-use crate::sync::fair_limit::{FairLimit, Limits, Refusal};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 /// An indexed list that takes longer starts again as a search. It may be skipping the recordsets of deleted zones.

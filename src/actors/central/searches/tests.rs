@@ -4,18 +4,22 @@ use std::future::{pending, ready};
 use std::pin::pin;
 
 use futures::poll;
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::ids::ProjectId;
+use ordain_runtime::telemetry::operation::{self, Tenant};
+use ordain_store::Connections;
 
 use super::*;
-use crate::domain::auth::identity::Identity;
-use crate::domain::ids::ProjectId;
-use crate::store::Connections;
-use crate::telemetry::operation::{self, Tenant};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
 fn searches() -> Searches {
     let limits = SearchConfig::default();
-    Searches::new(SearchConfig { max_running: 2, max_accepted: 4, max_accepted_per_project: 2, ..limits })
+    let mut limits = limits;
+    limits.max_running = 2;
+    limits.max_accepted = 4;
+    limits.max_accepted_per_project = 2;
+    Searches::new(limits)
 }
 
 fn of(project: &str) -> Cx {

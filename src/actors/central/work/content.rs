@@ -6,19 +6,20 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::{StoreError, Tx};
+
 use super::ixfr::RRSIG;
 use crate::actors::central::api::work::{TransferredSet as Set, TransferredSoa};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::{StoreError, Tx};
 
 /// The transferred content of a zone, or of the recordsets that an IXFR changes.
 #[derive(Debug)]

@@ -9,6 +9,18 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::{read_stored, to_stored};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::publication::has_unfinished_transfer;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::StoreError;
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::zones;
+
 use super::ZoneWork;
 use super::content::Content;
 use super::refresh_write::{Finish, Replacement, is_live_secondary};
@@ -16,17 +28,6 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::ixfr::FinishIxfr;
 use crate::actors::central::api::work::{RefreshOutcome, TransferredSet};
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{read_stored, to_stored};
-use crate::domain::zone::Zone;
-use crate::domain::zone::publication::has_unfinished_transfer;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::StoreError;
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
 pub(super) const RRSIG: RecordType = RecordType::Other(46);

@@ -1,11 +1,12 @@
 //! Answers a batch of a worker's small queries from one snapshot.
 
+use ordain_domain::zone::Zone;
+use ordain_store::repo::admin::tsig_keys;
+use ordain_store::repo::{versions, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::ZoneWork;
 use crate::actors::central::api::work::{Found, LookUp, Lookup};
-use crate::domain::zone::Zone;
-use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{versions, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<LookUp> for ZoneWork {

@@ -11,24 +11,21 @@ mod staging;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
-
+use ordain_config::Settings;
+use ordain_domain::ids::{InstanceId, ProjectId};
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
+use ordain_runtime::sync::uploads::Uploads;
+use ordain_store::Store;
 use parking_lot::Mutex;
 
 use super::CentralService;
-use super::api::Central;
 use super::api::work::{self, TransferredSet};
 use super::notifications::Emitter;
 use super::policy::authorize::expect_worker;
 use super::publishing::Publishing;
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::domain::ids::{InstanceId, ProjectId};
-use crate::domain::time::Timestamp;
-use crate::store::Store;
-use crate::sync::fair_limit::{FairLimit, Limits, Permit};
-use crate::sync::uploads::Uploads;
-use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
+use crate::transport::{Cx, Fault, Handle, Message};
 
 /// Memory for one transferred zone that is arriving in parts. Workers limit it with `worker.xfr.max_size`.
 const MAX_UPLOAD_BYTES: usize = 2 << 30;
@@ -88,7 +85,12 @@ impl ZoneWork {
     }
 
     /// Returns a client that runs the handlers in the caller's task.
-    pub(crate) fn into_service(self) -> ServiceRef<Central> {
+    #[cfg(test)]
+    pub(crate) fn into_service(self) -> crate::transport::ServiceRef<super::api::Central> {
+        use std::sync::Arc;
+
+        use crate::transport::{Direct, ServiceRef};
+
         ServiceRef::new(Arc::new(Direct { state: Arc::new(self), routes: work::routes() }))
     }
 }

@@ -4,16 +4,17 @@
 
 use std::time::Duration;
 
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_store::repo::{fences, idempotency, zones};
+
 use super::ZoneWork;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::work::{FindLagging, LaggingZones, Reschedule};
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::restore;
 use crate::actors::worker::api::audit::AuditRecentZones;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::store::repo::{fences, idempotency, zones};
-use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, Handle};
 
 /// After this time, the audit of all zones has made that of the most recent ones needless.

@@ -6,6 +6,15 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{Problem, Source};
+use ordain_runtime::sync::uploads::UploadError;
+use ordain_store::StoreError;
+use ordain_store::repo::{fences, idempotency, refreshes};
+
 use super::ZoneWork;
 use super::content::Content;
 use super::refresh_write::{Finish, lock_secondary};
@@ -17,14 +26,6 @@ use crate::actors::central::api::work::{
     RefreshResult, Transferred, TransferredSet,
 };
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{Problem, Source};
-use crate::store::StoreError;
-use crate::store::repo::{fences, idempotency, refreshes};
-use crate::sync::uploads::UploadError;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// How long a claimed zone may be queued in a worker before it becomes due again.

@@ -12,6 +12,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::lowered_ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::problem::{Problem, Source};
+use ordain_domain::zone::publication::has_unfinished_transfer;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind, refresh_due as due};
+use ordain_store::repo::recordsets::RecordsetKey;
+use ordain_store::repo::refreshes::{self, Refresh};
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{journal, nameserver_states, recordsets, versions, zone_problems, zones};
+use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
@@ -19,22 +35,6 @@ use super::content::{Content, Difference};
 use super::{MAX_SMALL_BYTES, MAX_SMALL_RECORDS, ZoneWork};
 use crate::actors::central::api::work::RefreshOutcome;
 use crate::actors::central::notifications::Event;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::lowered_ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::problem::{Problem, Source};
-use crate::domain::zone::publication::has_unfinished_transfer;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind, refresh_due as due};
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{journal, nameserver_states, recordsets, versions, zone_problems, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
 const PAGE_SIZE: u32 = 2000;

@@ -4,29 +4,29 @@
 //! The last transaction writes the SOA record, and publishes all batches under the new serial.
 //!
 //! Invariants:
-//! - A batch marks its zone as [having an unfinished transfer](crate::domain::zone::publication::has_unfinished_transfer),
+//! - A batch marks its zone as [having an unfinished transfer](ordain_domain::zone::publication::has_unfinished_transfer),
 //!   which nothing but a transfer publishes. A zone that awaits its first transfer is not served at all.
 //! - After each batch the rows, the journal and the zone's counts agree, so any later transfer can go on from there.
 //! - A batch is written only if the zone has not changed since the previous one.
 
 use std::collections::HashMap;
 
+use ordain_domain::dnssec::lowered_ttl;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{journal, refreshes, zones};
+use ordain_store::{StoreError, Tx};
 use tokio::task::spawn_blocking;
 
 use super::content::{Difference, to_rrset};
 use super::refresh::REFRESH_LEASE;
 use super::refresh_write::{Finish, Plan, has_same_rows, lock_secondary};
-use crate::domain::dnssec::lowered_ttl;
-use crate::domain::ids::RecordsetId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{journal, refreshes, zones};
-use crate::store::{StoreError, Tx};
 
 /// A batch ends with the recordset that reaches this cost: 1 MiB of text, or about 1000 recordsets of one record.
 const BATCH_COST: usize = 1 << 20;

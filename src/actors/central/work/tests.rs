@@ -4,22 +4,22 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use ordain_config::Settings;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::zone::delta::fold;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::publication::has_unfinished_transfer;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::fixtures::{at, name, project, ttl, zone};
+use ordain_store::repo::{journal, published, recordsets, refreshes, zones};
+use ordain_store::{Store, StoreError};
 
 use super::ZoneWork;
 use super::content::Content;
 use super::refresh_write::Finish;
 use crate::actors::central::api::work::{RefreshOutcome, TransferredSet, TransferredSoa};
-use crate::clock::Clock;
-use crate::config::Settings;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::zone::delta::fold;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::publication::has_unfinished_transfer;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{journal, published, recordsets, refreshes, zones};
-use crate::store::suite::fixtures::{at, name, project, ttl, zone};
-use crate::store::{Store, StoreError};
 
 async fn open() -> Store {
     let store = Store::open("sqlite::memory:").await.unwrap();

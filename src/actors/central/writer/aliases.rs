@@ -6,14 +6,14 @@
 use std::net::IpAddr;
 
 use futures::future::BoxFuture;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES};
+use ordain_domain::zone::check::is_reverse;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::{aliases, recordsets};
+use ordain_store::{StoreError, Tx};
 
 use super::ChangeWriter;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES};
-use crate::domain::zone::check::is_reverse;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::{aliases, recordsets};
-use crate::store::{StoreError, Tx};
 
 /// The addresses that were looked up for a request's new aliases before its transaction.
 pub(crate) trait FirstAddresses: Sync {

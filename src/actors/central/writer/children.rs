@@ -8,14 +8,14 @@
 use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::{delegations, dnssec};
+use ordain_store::{StoreError, Tx};
 
 use super::ZoneWriter;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{delegations, dnssec};
-use crate::store::{StoreError, Tx};
 
 /// Writes the missing delegations of each zone. The future is boxed to keep those of all write paths small.
 pub(super) fn restore_delegations<'a>(

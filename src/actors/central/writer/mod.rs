@@ -16,25 +16,26 @@ pub(crate) mod children;
 mod name_servers;
 pub(crate) mod ns_addresses;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dnssec::lowered_ttl;
+use ordain_domain::pool::Pool;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delta::JournalEntry;
+use ordain_domain::zone::edit::{self, Counts};
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::managed::{self, Mode, Wanted, Write};
+use ordain_domain::zone::ownership::FormerSet;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, alias};
+use ordain_store::repo::journal::{self, Line, Marks};
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{recordsets, zones};
+use ordain_store::{StoreError, Tx};
+
 pub(crate) use self::aliases::FirstAddresses;
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::lowered_ttl;
-use crate::domain::pool::Pool;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::JournalEntry;
-use crate::domain::zone::edit::{self, Counts};
-use crate::domain::zone::history::Author;
-use crate::domain::zone::managed::{self, Mode, Wanted, Write};
-use crate::domain::zone::ownership::FormerSet;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, alias};
-use crate::store::repo::journal::{self, Line, Marks};
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{recordsets, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
 /// If a transaction has more new recordsets than this, they are inserted in bulk. That is faster per row, but costs a

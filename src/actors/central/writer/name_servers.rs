@@ -8,14 +8,14 @@
 use std::collections::HashSet;
 
 use futures::future::BoxFuture;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::ns_addresses::KINDS;
+use ordain_domain::time::Timestamp;
+use ordain_store::repo::pools;
+use ordain_store::{StoreError, Tx};
 
 use super::{ZoneWriter, ns_addresses};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::pool::Pool;
-use crate::domain::pool::ns_addresses::KINDS;
-use crate::domain::time::Timestamp;
-use crate::store::repo::pools;
-use crate::store::{StoreError, Tx};
 
 /// Writes the missing addresses of each zone. The future is boxed to keep those of all write paths small.
 pub(super) fn restore_addresses<'a>(

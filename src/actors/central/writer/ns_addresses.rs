@@ -1,23 +1,23 @@
-//! Reads what a zone has at the names of its pool's name servers, for [`crate::domain::pool::ns_addresses`].
+//! Reads what a zone has at the names of its pool's name servers, for [`ordain_domain::pool::ns_addresses`].
 //!
 //! Invariant: a zone that contains none of the names costs no query of its records.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::IpAddr;
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::pool::ns_addresses::{Host, KINDS, in_deleted_zone, lacks_address, listed, listed_in};
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::lookup::{self, Cut, Located};
-use crate::domain::zone::managed::Write;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::zones::parent_verdicts;
-use crate::store::repo::{occlusion, pools, recordsets, zones};
-use crate::store::{StoreError, Tx};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::ns_addresses::{Host, KINDS, in_deleted_zone, lacks_address, listed, listed_in};
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::lookup::{self, Cut, Located};
+use ordain_domain::zone::managed::Write;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::zones::parent_verdicts;
+use ordain_store::repo::{occlusion, pools, recordsets, zones};
+use ordain_store::{StoreError, Tx};
 
 /// The writes that give a zone the addresses of its name servers. `old_ns` is its apex NS recordset so far.
 pub(crate) async fn writes(

@@ -5,6 +5,15 @@
 //! - The addresses are written in the import's last transaction, because a resumed import skips recordsets by their
 //!   count, and its lookups can have other results.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::zonefile::import::ImportedSet;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::zone::alias;
+use ordain_domain::zone::ownership::give_to_alias;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::{aliases, recordsets};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::targets::Targets;
@@ -12,14 +21,6 @@ use crate::actors::central::writer::FirstAddresses as _;
 use crate::actors::central::zones::admission::Admitted;
 use crate::actors::central::zones::creation::{self, NewZone};
 use crate::actors::central::zones::imported;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::zonefile::import::ImportedSet;
-use crate::domain::ids::RecordsetId;
-use crate::domain::zone::alias;
-use crate::domain::zone::ownership::give_to_alias;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::{aliases, recordsets};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
 /// The aliases whose targets have addresses, and the recordsets with those addresses.

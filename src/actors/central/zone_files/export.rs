@@ -9,22 +9,23 @@
 
 use std::fmt::Write as _;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::{ALIAS_COMMENT, to_zone_file, write_header};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::alias;
+use ordain_domain::zone::delta::RrSet;
+use ordain_domain::zone::publication::has_unfinished_transfer;
+use ordain_domain::zone::task::{TaskKind, TaskStatus};
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::zones;
+
 use crate::actors::central::api::tasks::{ExportOf, ExportPart, ExportPlace, ReadExport};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::{ALIAS_COMMENT, to_zone_file, write_header};
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::alias;
-use crate::domain::zone::delta::RrSet;
-use crate::domain::zone::publication::has_unfinished_transfer;
-use crate::domain::zone::task::{TaskKind, TaskStatus};
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
 /// A chunk ends with the recordset that reaches this size.

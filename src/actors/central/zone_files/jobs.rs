@@ -8,6 +8,23 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::identity::Identity;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::TaskId;
+use ordain_domain::page::Page;
+use ordain_domain::tenancy::quota::Resource;
+use ordain_domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
+use ordain_runtime::sync::fair_limit::{Limits, Ticket};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_runtime::telemetry::operation;
+use ordain_store::Tx;
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::tasks::Held;
+use ordain_store::repo::{fences, imports, tasks, zones};
+
 use super::claim::{CLAIM_TTL, taken_over};
 use super::import::{self, ImportOrder};
 use super::signing;
@@ -20,22 +37,6 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::TaskId;
-use crate::domain::page::Page;
-use crate::domain::tenancy::quota::Resource;
-use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
-use crate::store::Tx;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::tasks::Held;
-use crate::store::repo::{fences, imports, tasks, zones};
-use crate::sync::fair_limit::{Limits, Ticket};
-use crate::sync::spawn::spawn_boxed;
-use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
 /// Claims after which a job fails, since it may be crashing the process. Each written batch allows one more.
@@ -215,7 +216,7 @@ impl CentralService {
         cx: &Cx,
         task: &Task,
         body: &str,
-    ) -> Result<Task, crate::store::StoreError> {
+    ) -> Result<Task, ordain_store::StoreError> {
         tasks::insert(tx, task, body).await?;
         let event = match task.kind {
             TaskKind::Import => "dns.zone_import.create",

@@ -2,18 +2,19 @@
 //!
 //! Invariant: the keys are encrypted like those of a zone, and are deleted when the job ends.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::TaskId;
+use ordain_domain::zone::task::Task;
+use ordain_store::repo::admin::secrets;
+use ordain_store::repo::admin::stored_secrets::Kind;
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::api::imports::StartImport;
 use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::TaskId;
-use crate::domain::zone::task::Task;
-use crate::store::repo::admin::secrets;
-use crate::store::repo::admin::stored_secrets::Kind;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// Encrypts the choices for the job's stored input.

@@ -1,6 +1,14 @@
 //! Handlers for [`crate::actors::central::api::imports`]: stores uploaded zone files, and returns imports with their
 //! reports.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::ids::TaskId;
+use ordain_domain::page::Page;
+use ordain_domain::zone::task::{Task, TaskKind};
+use ordain_store::repo::imports;
+
 use super::claim::taken_over;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::imports::{
@@ -9,13 +17,6 @@ use crate::actors::central::api::imports::{
 use crate::actors::central::api::tasks::{FindTasks, GetTask};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::ids::TaskId;
-use crate::domain::page::Page;
-use crate::domain::zone::task::{Task, TaskKind};
-use crate::store::repo::imports;
 use crate::transport::{Cx, Fault, Handle};
 
 /// Bytes of warnings and errors on one page of a list, which has to fit in a message.

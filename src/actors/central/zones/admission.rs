@@ -6,30 +6,29 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordain_config::ZonesConfig;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::scheduler::{self, Candidate, Filter, ScheduleRequest, Undecided};
+use ordain_domain::rng;
+use ordain_domain::tenancy::blacklist;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use ordain_domain::zone::deleted::Contents;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::admin::{quotas, tlds, tsig_keys};
+use ordain_store::repo::identity::Identity;
+use ordain_store::repo::zones::{Around, CreateContext};
+use ordain_store::repo::{pools, zones};
+use ordain_store::{StoreError, Tx};
 use serde::{Deserialize, Serialize};
-
-use crate::config::ZonesConfig;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::pool::scheduler::{self, Candidate, Filter, ScheduleRequest, Undecided};
-use crate::domain::rng;
-use crate::domain::tenancy::blacklist;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::zone::deleted::Contents;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::admin::{quotas, tlds, tsig_keys};
-use crate::store::repo::identity::Identity;
-use crate::store::repo::zones::{Around, CreateContext};
-use crate::store::repo::{pools, zones};
-use crate::store::{StoreError, Tx};
-use crate::transport::Fault;
 
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
+use crate::transport::Fault;
 
 /// Restrictions that policy lets the caller bypass.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]

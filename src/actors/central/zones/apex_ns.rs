@@ -10,26 +10,27 @@
 
 use std::net::IpAddr;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::soa;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::ns_addresses;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::extra_ns::ExtraNs;
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::zones::{self, extra_ns};
+use ordain_store::repo::{pools, recordsets};
+use ordain_store::{StoreError, Tx};
+
 use crate::actors::central::api::apex::{GetZoneNs, UpdateZoneNs, ZoneNs};
 use crate::actors::central::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, visible, writable};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::ns_addresses;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::extra_ns::ExtraNs;
-use crate::domain::zone::status::Status;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::zones::{self, extra_ns};
-use crate::store::repo::{pools, recordsets};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// The addresses of no more name servers are looked up. The masters of a secondary zone can send any number.

@@ -8,18 +8,18 @@
 
 use std::collections::HashSet;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::check::is_reverse;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::occlusion::{self, has_dname};
-use crate::store::repo::recordsets::{self, managed};
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::zone::check::is_reverse;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::occlusion::{self, has_dname};
+use ordain_store::repo::recordsets::{self, managed};
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
 
 /// A recordset of the parent, and its copy in the child.
 #[derive(Debug)]

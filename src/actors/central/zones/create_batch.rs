@@ -8,6 +8,14 @@
 
 use std::sync::Arc;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::activity::ChangeKind;
+use ordain_runtime::telemetry::operation;
+use ordain_store::repo::activity;
+use ordain_store::{StoreError, Tx};
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
@@ -20,14 +28,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::author;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::activity::ChangeKind;
-use crate::store::repo::activity;
-use crate::store::{StoreError, Tx};
-use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, Message as _};
 
 /// A zone creation with its request context.

@@ -10,6 +10,23 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::soa;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::import::Size;
+use ordain_domain::dnssec::start::Start;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::pool::{Pool, ownership};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::parent::key_check::{Answer, Arrival, Origin};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Progress, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind, serial_check};
+use ordain_store::repo::{catalogs, recordsets, versions, zones};
+use ordain_store::{StoreError, Tx};
 use serde::{Deserialize, Serialize};
 
 use super::admission::{self, Admitted, Limits, Privileges};
@@ -19,23 +36,6 @@ use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::dnssec::{self, parent_check};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ns_addresses;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::soa;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::import::Size;
-use crate::domain::dnssec::start::Start;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::pool::{Pool, ownership};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::parent::key_check::{Answer, Arrival, Origin};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Progress, Status};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind, serial_check};
-use crate::store::repo::{catalogs, recordsets, versions, zones};
-use crate::store::{StoreError, Tx};
 
 /// The inputs for creating a zone.
 #[derive(Debug, Clone)]

@@ -3,6 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Page;
+use ordain_domain::pool::NsRecord;
+use ordain_domain::rng;
+use ordain_domain::tenancy::quota::Quotas;
+use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::{pools, zones};
 use rand::Rng;
 
 use super::admission::{Limits, Privileges};
@@ -18,18 +30,6 @@ use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::writer::{author, record_author};
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::Page;
-use crate::domain::pool::NsRecord;
-use crate::domain::rng;
-use crate::domain::tenancy::quota::Quotas;
-use crate::domain::zone::parent::key_check::Answer;
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 /// How long a creation waits for the parent's answer. It allows for two silent servers, and some clients wait only 5 s.

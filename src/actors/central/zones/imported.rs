@@ -2,19 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::ImportedSet;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::tenancy::quota::Resource;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_store::Tx;
+use ordain_store::repo::admin::quotas;
+
 use super::admission::Admitted;
 use super::creation::{Imported, NewZone};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::import::ImportedSet;
-use crate::domain::ids::RecordsetId;
-use crate::domain::tenancy::quota::Resource;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::store::Tx;
-use crate::store::repo::admin::quotas;
 use crate::transport::Fault;
 
 /// The child zones decide which recordsets are imported, so what has been written may no longer be right.

@@ -12,18 +12,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::{Settings, TaskName};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::journal_share::{self, Excess, Usage, ZoneUsage};
+use ordain_runtime::sync::spawn::spawn_boxed;
+use ordain_runtime::telemetry::operation;
+use ordain_store::repo::{fences, idempotency, journal, journal_usage};
+use ordain_store::{StoreError, Tx};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::zones::TrimJournals;
-use crate::config::{Settings, TaskName};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::journal_share::{self, Excess, Usage, ZoneUsage};
-use crate::store::repo::{fences, idempotency, journal, journal_usage};
-use crate::store::{StoreError, Tx};
-use crate::sync::spawn::spawn_boxed;
-use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, Handle, Handling, Payload, Run};
 
 const FENCE: &str = "journal";

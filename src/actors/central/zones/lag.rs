@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::domain::zone::status::Progress;
+use ordain_domain::zone::status::Progress;
 
 /// After the first unpublished change, every 16th wakes a worker.
 const WAKE_EVERY: u64 = 16;

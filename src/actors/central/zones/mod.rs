@@ -10,10 +10,10 @@
 //! |---|---|---|
 //! | `migrations/sqlite/V00NN__example.sql` | The table, with the next free number. Its primary key is `zone_id`, with `REFERENCES zones (id) ON DELETE CASCADE`, so the row goes when the zone is purged. | `V0028__extra_ns.sql` |
 //! | `migrations/postgres/V00NN__example.sql` | The same names, with PostgreSQL's types. | `V0028__extra_ns.sql` |
-//! | `src/store/migration_files.rs` | The migration's name, at the end of `ALL`. | |
-//! | `src/store/repo/zones/example.rs` | `get`, which returns the default if there is no row, and `put`. The column readers, such as `text`, are in `src/store/row.rs`. | `extra_ns.rs` |
-//! | `src/store/repo/zones/mod.rs` | `pub(crate) mod example;` | |
-//! | `src/domain/auth/policy/rules.rs` | A rule for writing, with the default `rule:update_zone`. Reading uses `Rule::GetZone`. | `UpdateZoneNs` |
+//! | `crates/store/src/migration_files.rs` | The migration's name, at the end of `ALL`. | |
+//! | `crates/store/src/repo/zones/example.rs` | `get`, which returns the default if there is no row, and `put`. The column readers, such as `text`, are in `crates/store/src/row.rs`. | `extra_ns.rs` |
+//! | `crates/store/src/repo/zones/mod.rs` | `pub(crate) mod example;` | |
+//! | `crates/domain/src/auth/policy/rules.rs` | A rule for writing, with the default `rule:update_zone`. Reading uses `Rule::GetZone`. | `UpdateZoneNs` |
 //! | `src/actors/central/api/zone/example.rs` | An `rpcs!` table with two messages, and their structs. Mark the read `repeatable`, and the write `once, key = zone_id`. Wrap the reply in `Open`. | `apex.rs`; `zone_status.rs` for `Open` |
 //! | `src/actors/central/api/zone/mod.rs` | `pub(crate) mod example;` | |
 //! | `src/actors/central/api/mod.rs` | `example` in `pub(crate) use self::zone::{…}` and in `tables!`. | |

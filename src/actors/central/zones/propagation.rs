@@ -3,6 +3,20 @@
 //! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the underlying errors: those of
 //! targets name internal addresses, and those of masters would let a tenant probe the workers' network.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dnssec::newer_copy::KeyHold;
+use ordain_domain::pool::{Nameserver, Pool, designate};
+use ordain_domain::service::problems::servers::sources;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{Problem, Source};
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::nameserver_states::{self, NameserverState};
+use ordain_store::repo::refreshes::{self, Refresh};
+use ordain_store::repo::{dnssec, key_holds, pools, recordsets, serial_checks, zone_problems};
+use ordain_store::{StoreError, Tx};
+
 use super::apex_ns::server_names;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::propagation::{PropagationStatus, ReportProblems, ServerStatus};
@@ -11,19 +25,6 @@ use crate::actors::central::api::zone_status::{GetZoneStatus, ZoneStatus};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dnssec::newer_copy::KeyHold;
-use crate::domain::pool::{Nameserver, Pool, designate};
-use crate::domain::service::problems::servers::sources;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{Problem, Source};
-use crate::domain::zone::status::Status;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::nameserver_states::{self, NameserverState};
-use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{dnssec, key_holds, pools, recordsets, serial_checks, zone_problems};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<ReportProblems> for CentralService {

@@ -4,6 +4,18 @@
 //! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone and
 //! update the delegations in the signed zones that they affect. Recovery publishes those.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::scheduler;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::status::{Outcome, Progress, Verdict};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::admin::tsig_keys;
+use ordain_store::repo::{pools, zones};
+
 use super::writes;
 use crate::actors::central::api::zones::{AbandonZone, MoveZone};
 use crate::actors::central::error::CentralError;
@@ -12,17 +24,6 @@ use crate::actors::central::publishing;
 use crate::actors::central::writer::{ZoneWriter, author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, dnssec, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::Pool;
-use crate::domain::pool::scheduler;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::status::{Outcome, Progress, Verdict};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<AbandonZone> for CentralService {

@@ -5,6 +5,13 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::{Zone, ZoneChanges, ZoneKind};
+use ordain_runtime::sync::host_lookups::{HostLookupError, HostLookups};
+use ordain_store::repo::{pools, refreshes};
+use ordain_store::{StoreError, Tx};
 
 use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
@@ -12,13 +19,6 @@ use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals, wakeups};
 use crate::actors::master_guard::MasterRule;
 use crate::actors::worker::api::RefreshZone;
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
-use crate::store::repo::{pools, refreshes};
-use crate::store::{StoreError, Tx};
-use crate::sync::host_lookups::{HostLookupError, HostLookups};
 use crate::transport::{Cx, Fault, Handle};
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -133,11 +133,12 @@ async fn may_be_allowed(
 
 #[cfg(test)]
 mod tests {
+    use ordain_config::Settings;
+    use ordain_domain::auth::identity::Identity;
+    use ordain_domain::ids::ProjectId;
+
     use super::*;
     use crate::actors::master_guard::MasterGuard;
-    use crate::config::Settings;
-    use crate::domain::auth::identity::Identity;
-    use crate::domain::ids::ProjectId;
 
     #[tokio::test]
     async fn name_that_gets_no_lookup_is_refused() {

@@ -8,6 +8,19 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::problem::{MISSED_DELETION, Problem, Source};
+use ordain_domain::zone::serial_check::SerialCheck;
+use ordain_domain::zone::status::{Outcome, Verdict};
+use ordain_store::repo::delegations::child_names;
+use ordain_store::repo::nameserver_states::{self, NameserverState};
+use ordain_store::repo::{claims, pools, serial_checks, zone_problems, zones};
+use ordain_store::{StoreError, Tx};
 use tokio::sync::oneshot;
 
 use crate::actors::central::CentralService;
@@ -17,19 +30,6 @@ use crate::actors::central::batching::{BatchGuard, Queues, ZoneQueue};
 use crate::actors::central::delegations;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::problem::{MISSED_DELETION, Problem, Source};
-use crate::domain::zone::serial_check::SerialCheck;
-use crate::domain::zone::status::{Outcome, Verdict};
-use crate::store::repo::delegations::child_names;
-use crate::store::repo::nameserver_states::{self, NameserverState};
-use crate::store::repo::{claims, pools, serial_checks, zone_problems, zones};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// A queued report and its reply channel, which carries whether a worker must be woken.

@@ -2,18 +2,19 @@
 //!
 //! Invariant: the timers are fields of the zone, from which the next publish builds its SOA record.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::timers::TimerLimits;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::zones::{self, extra_ns};
+
 use crate::actors::central::api::apex::{GetZoneSoa, UpdateZoneSoa, ZoneSoa};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::{author, record_author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::zone::status::Status;
-use crate::domain::zone::timers::TimerLimits;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::zones::{self, extra_ns};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<GetZoneSoa> for CentralService {

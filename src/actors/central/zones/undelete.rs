@@ -6,6 +6,25 @@
 //!   zone is withheld until the signer publishes it, and a secondary zone until its next transfer.
 //! - As for a new zone, the worker's claim adds it to the pool's catalog and delegates it in a signed parent.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Page;
+use ordain_domain::pool::Pool;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::activity::ChangeKind;
+use ordain_domain::zone::deleted::DeletedZone;
+use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::publication::soa_text;
+use ordain_domain::zone::serial_check::Cause;
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::next_versions::write_version;
+use ordain_store::repo::zones::{self, deleted};
+use ordain_store::repo::{activity, recordsets, refreshes, serial_checks, versions};
+use ordain_store::{StoreError, Tx};
+
 use super::admission::{self, Admitted};
 use super::creation::{self, Created};
 use super::handlers::MAX_PARENT_WAIT;
@@ -19,24 +38,6 @@ use crate::actors::central::repair::serials;
 use crate::actors::central::writer::{ZoneWriter, author};
 use crate::actors::central::zone_access::visible;
 use crate::actors::central::{CentralService, dnssec, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::Page;
-use crate::domain::pool::Pool;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::activity::ChangeKind;
-use crate::domain::zone::deleted::DeletedZone;
-use crate::domain::zone::parent::key_check::Answer;
-use crate::domain::zone::publication::soa_text;
-use crate::domain::zone::serial_check::Cause;
-use crate::domain::zone::status::Status;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::next_versions::write_version;
-use crate::store::repo::zones::{self, deleted};
-use crate::store::repo::{activity, recordsets, refreshes, serial_checks, versions};
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 impl Handle<FindDeletedZones> for CentralService {

@@ -8,6 +8,18 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use ordain_domain::auth::creator::Creator;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::Target;
+use ordain_domain::dns::name_pattern::may_match_in;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
+use ordain_domain::ids::{UpdateKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::zone::update::key::{Grant, UpdateKey};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::admin::token_keys::{self, MadeWith};
+use ordain_store::repo::zones::{self, deleted, update_keys};
 
 use crate::actors::central::api::creators::{
     CreateUpdateKeyBy, FindAllUpdateKeys, FindKeptUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey,
@@ -21,18 +33,6 @@ use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::policy::creators::lock_token;
 use crate::actors::central::zone_access::{lock_visible, visible, writable};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::creator::Creator;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::Target;
-use crate::domain::dns::name_pattern::may_match_in;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
-use crate::domain::ids::{UpdateKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::zone::update::key::{Grant, UpdateKey};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::admin::token_keys::{self, MadeWith};
-use crate::store::repo::zones::{self, deleted, update_keys};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const MAX_KEYS_PER_ZONE: u64 = 100;

@@ -5,21 +5,22 @@
 
 use std::time::Duration;
 
+use ordain_domain::auth::identity::CallerFlags;
+use ordain_domain::dnssec::lowered_ttl;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::activity::ChangeKind;
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::{Zone, ZoneChanges};
+use ordain_store::Tx;
+use ordain_store::repo::ownership::shares;
+use ordain_store::repo::zones::lowered_ttls;
+use ordain_store::repo::{activity, fences, idempotency, zones};
+
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
-use crate::domain::auth::identity::CallerFlags;
-use crate::domain::dnssec::lowered_ttl;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::activity::ChangeKind;
-use crate::domain::zone::history::Author;
-use crate::domain::zone::{Zone, ZoneChanges};
-use crate::store::Tx;
-use crate::store::repo::ownership::shares;
-use crate::store::repo::zones::lowered_ttls;
-use crate::store::repo::{activity, fences, idempotency, zones};
 
 /// Recordsets and journal entries deleted per purge transaction.
 const PURGE_BATCH: u64 = 5000;

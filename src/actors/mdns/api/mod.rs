@@ -6,11 +6,11 @@
 pub(crate) mod lists;
 pub(crate) mod queries;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::tables::tables;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Service;
 
@@ -24,7 +24,7 @@ impl Service for Mdns {
 
 tables!(self, lists, queries);
 
-rpcs! { Mdns;
+rpcs! { @visibility pub(crate), Mdns;
     "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2;
 }
 

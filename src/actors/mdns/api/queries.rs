@@ -1,9 +1,9 @@
 //! The request for an instance's recent responses.
 
+use ordain_domain::service::statistics::query_history::Counts;
 use serde::{Deserialize, Serialize};
 
 use super::Mdns;
-use crate::domain::service::statistics::query_history::Counts;
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -10,6 +10,12 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::sys::statvfs::statvfs;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::visibility::PoolSummary;
+use ordain_domain::service::problems::local_copy::Unserved;
+use ordain_domain::time::Timestamp;
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _, Params, Transaction, params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -17,12 +23,6 @@ use thiserror::Error;
 
 use super::row::{self, Header, Row};
 use crate::dns::zone::ZoneData;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::visibility::PoolSummary;
-use crate::domain::service::problems::local_copy::Unserved;
-use crate::domain::time::Timestamp;
 
 pub(crate) const FILE_NAME: &str = "zones.db";
 /// Raise this with any change of the tables or of their values. A file of another format is rebuilt.

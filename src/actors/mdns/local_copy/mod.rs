@@ -22,6 +22,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::problems::own_host::CopyState;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::task::spawn_blocking;
@@ -32,11 +36,7 @@ pub(crate) use self::writer::Writer;
 pub(crate) use self::zone_files::export;
 use super::keys::Keys;
 use super::load::Loader;
-use crate::clock::Clock;
 use crate::dns::server::beacon::BeaconState;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::problems::own_host::CopyState;
-use crate::domain::time::Timestamp;
 
 /// The associated data of the sealed TSIG keys.
 const KEYS_CONTEXT: &str = "zones.db keys";

@@ -6,6 +6,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::ids::ZoneId;
+use ordain_store::StoreError;
+use ordain_store::repo::published;
 
 use super::row::{Entry, Header};
 use super::{CopyError, KEYS_CONTEXT, LocalCopy};
@@ -13,11 +18,6 @@ use crate::dns::authority::Need;
 use crate::dns::server::{BackingError, Sets, ZoneReader};
 use crate::dns::wire::kind;
 use crate::dns::zone::{RrSet, StoredZone, ZoneData};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
-use crate::store::repo::published;
 
 const PAGE_SIZE: u32 = 1000;
 const ZONES_PER_CHECK: usize = 1000;

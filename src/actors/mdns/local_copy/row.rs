@@ -2,17 +2,17 @@
 //!
 //! Invariant: the header names the zone and has the digest of its RRsets, so damaged or misplaced bytes never decode.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+use ordain_store::repo::published::PublishedZone;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::dns::wire::{kind, rrsig};
 use crate::dns::zone::{RrSet, SetView, ZoneData, ZoneEdit, ZoneVersion};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::generation::Generation;
-use crate::store::repo::published::PublishedZone;
 
 /// SQLite takes no value of a gigabyte.
 const MAX_SIZE: usize = 900_000_000;

@@ -9,6 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use ordain_domain::ids::ZoneId;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::published::{self, PublishedZone};
+use ordain_store::repo::zone_states;
+use ordain_store::{StoreError, Tx};
 use thiserror::Error;
 
 use super::row::{Entry, Header, Row};
@@ -18,11 +23,6 @@ use crate::actors::mdns::changed_zones::Change;
 use crate::actors::mdns::load::{MAX_BATCH_SIZE, MAX_BATCHED_RECORDSETS};
 use crate::dns::authority::zone_table::Cached;
 use crate::dns::zone::ZoneData;
-use crate::domain::ids::ZoneId;
-use crate::store::repo::admin::deployment;
-use crate::store::repo::published::{self, PublishedZone};
-use crate::store::repo::zone_states;
-use crate::store::{StoreError, Tx};
 
 const PAGE_SIZE: u32 = 1000;
 /// Rows are written once they have this many bytes together.

@@ -9,6 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::local_copy::{self, Caveat};
+use ordain_domain::zone::refresh_due;
+use ordain_store::repo::refreshes;
 use tokio::time::Instant;
 
 use super::file::{Confirmed, State};
@@ -16,13 +23,6 @@ use super::sweep::{Comparison, WriteError};
 use super::{CopyError, FILE_NAME, KEYS_CONTEXT, LocalCopy, zone_files};
 use crate::actors::mdns::changed_zones::{Change, Changes};
 use crate::actors::reconcile::Next;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::local_copy::{self, Caveat};
-use crate::domain::zone::refresh_due;
-use crate::store::repo::refreshes;
 
 const ZONES_PER_WRITE: usize = 1000;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3600);

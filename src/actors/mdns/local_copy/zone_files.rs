@@ -8,20 +8,20 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::{write_header, write_record};
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::service::problems::local_copy::Caveat;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::alias::PLACEHOLDER;
 use tempfile::NamedTempFile;
 
 use super::file::{CopyError, CopyFile};
 use crate::dns::wire::kind;
 use crate::dns::zone::ZoneData;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{write_header, write_record};
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::service::problems::local_copy::Caveat;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::alias::PLACEHOLDER;
 
 /// The folder of the lost zones, beside the copy.
 pub(super) const LOST_ZONES: &str = "lost-zones";

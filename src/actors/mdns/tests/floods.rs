@@ -7,13 +7,13 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::Record;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
+use ordain_store::{Connections, Mode, Tx};
 use serde_json::{Value, json};
 use tokio::task::unconstrained;
 
 use super::*;
 use crate::dns::tsig::{Key, SignedBy};
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
-use crate::store::{Connections, Mode, Tx};
 
 const STRANGER: [u8; 4] = [198, 51, 100, 1];
 const SECONDARY: [u8; 4] = [10, 0, 0, 1];

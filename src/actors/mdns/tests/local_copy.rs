@@ -3,6 +3,14 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
+use ordain_domain::dns::tsig_key::TsigScope;
+use ordain_domain::service::guards::fitness::{Permissions, Reason};
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::local_copy::damage_finding;
+use ordain_domain::zone::alias::PLACEHOLDER;
+use ordain_store::Vault;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::{aliases, refreshes};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
@@ -10,14 +18,6 @@ use super::transfers::{SECRET, signed_query};
 use super::*;
 use crate::actors::mdns::local_copy::{CopyError, FILE_NAME, Writer, export};
 use crate::actors::reconcile::Next;
-use crate::domain::dns::tsig_key::TsigScope;
-use crate::domain::service::guards::fitness::{Permissions, Reason};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::local_copy::damage_finding;
-use crate::domain::zone::alias::PLACEHOLDER;
-use crate::store::Vault;
-use crate::store::repo::admin::deployment;
-use crate::store::repo::{aliases, refreshes};
 
 const DEPLOYMENT: &str = "one";
 

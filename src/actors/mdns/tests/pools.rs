@@ -1,14 +1,14 @@
 //! Tests of which pools unsigned and signed requests see.
 
 use hickory_proto::op::ResponseCode;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::tsig_key::TsigScope;
+use ordain_domain::ids::{NameserverId, TargetId};
+use ordain_domain::pool::{Nameserver, Pool, Target};
+use ordain_store::repo::pools;
 
 use super::transfers::signed_query;
 use super::*;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::tsig_key::TsigScope;
-use crate::domain::ids::{NameserverId, TargetId};
-use crate::domain::pool::{Nameserver, Pool, Target};
-use crate::store::repo::pools;
 
 impl Fixture {
     /// Creates or updates a pool with one target. Its name server is an mdns with the default listener.

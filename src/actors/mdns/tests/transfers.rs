@@ -2,12 +2,12 @@
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Record;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use ordain_domain::ids::TsigKeyId;
+use ordain_store::repo::admin::tsig_keys;
 
 use super::*;
 use crate::dns::tsig::{AnswerError, Answers, Key, SignedBy, error};
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
-use crate::domain::ids::TsigKeyId;
-use crate::store::repo::admin::tsig_keys;
 
 pub(super) const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
 
@@ -132,7 +132,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
         mdns.load().await.unwrap();
         ixfr_records(&mdns, "example.org.", first, TransportProtocol::Tcp).await.len()
     };
-    let config = Config::default().mdns;
+    let config = Settings::default().mdns;
     // The whole zone (22 records with the closing SOA) is smaller than the difference (24).
     assert_eq!(length(config.clone()).await, 22);
     let small = fx.create("example.com.", 1).await;
@@ -287,7 +287,7 @@ async fn tsig_key_grants_access_within_its_scope() {
 async fn unsigned_queries_are_refused_when_tsig_is_enforced() {
     let fx = Fixture::new().await;
     fx.create("example.org.", 1).await;
-    let config = MdnsConfig { query_enforce_tsig: true, ..Config::default().mdns };
+    let config = MdnsConfig { query_enforce_tsig: true, ..Settings::default().mdns };
     let mdns = fx.mdns_of_all_pools(config);
     mdns.load().await.unwrap();
     for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {

@@ -5,17 +5,17 @@ use serde::{Deserialize, Serialize};
 use super::Producer;
 use crate::rpcs;
 
-rpcs! { Producer;
+rpcs! { @visibility pub(crate), Producer;
     "get_cluster" GetCluster => ClusterStatus, repeatable;
 }
 
 /// Returns the Raft members and the shard assignment. Only services may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GetCluster;
+pub(crate) struct GetCluster;
 
 /// The reply to [`GetCluster`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterStatus {
+pub(crate) struct ClusterStatus {
     /// `None` for the solo coordinator.
     pub raft: Option<RaftStatus>,
     /// The members of the producer group.
@@ -24,7 +24,7 @@ pub struct ClusterStatus {
 
 /// The Raft cluster, as its leader or else its most up-to-date member sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RaftStatus {
+pub(crate) struct RaftStatus {
     /// `None` if no member answers.
     pub term: Option<u64>,
     /// What is wrong with the cluster.
@@ -35,7 +35,7 @@ pub struct RaftStatus {
 
 /// One Raft node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RaftMember {
+pub(crate) struct RaftMember {
     /// Its configured name.
     pub name: String,
     /// Where the other nodes reach it.
@@ -52,7 +52,7 @@ pub struct RaftMember {
 
 /// One producer and its shards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShardOwner {
+pub(crate) struct ShardOwner {
     /// Its id in the group.
     pub id: String,
     /// The host that it runs on.

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::zone::alias::refresh::Lookup;
 use serde::{Deserialize, Serialize};
 
 use super::Worker;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::zone::alias::refresh::Lookup;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Worker;

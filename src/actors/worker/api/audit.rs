@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Worker;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Worker;

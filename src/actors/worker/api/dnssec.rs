@@ -1,9 +1,9 @@
 //! The message for signed zones.
 
+use ordain_domain::service::periodic::shard_lease::ShardLease;
 use serde::{Deserialize, Serialize};
 
 use super::{Recovered, Worker};
-use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::rpcs;
 
 rpcs! { Worker;

@@ -1,9 +1,9 @@
 //! The wake-up for several zones.
 
+use ordain_domain::ids::ZoneId;
 use serde::{Deserialize, Serialize};
 
 use super::Worker;
-use crate::domain::ids::ZoneId;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Worker;

@@ -9,13 +9,13 @@ pub mod dnssec;
 pub(crate) mod lists;
 pub(crate) mod parent;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
 use serde::{Deserialize, Serialize};
 
 use crate::actors::tables::tables;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::service::periodic::tick::Tick;
 use crate::rpcs;
 use crate::transport::Service;
 

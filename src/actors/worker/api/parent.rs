@@ -1,11 +1,11 @@
 //! The message that reads a zone's delegation.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::parent::Parent;
 use serde::{Deserialize, Serialize};
 
 use super::Worker;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::parent::Parent;
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -6,6 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::Nameserver;
+use ordain_domain::pool::threshold::Answer;
 use tokio::time::{sleep, timeout};
 
 use crate::actors::central::api::audit::{AuditedZone, RepairZones};
@@ -15,11 +20,6 @@ use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::propagate::context::PropagationContext;
 use crate::actors::worker::propagate::push::{PushAction, push};
 use crate::dns::client::{Notify, NotifyPolicy, PollAnswer};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Nameserver;
-use crate::domain::pool::threshold::Answer;
 
 const CONCURRENT_ZONES: usize = 16;
 /// The time that a server gets for the transfers, before it is asked again.

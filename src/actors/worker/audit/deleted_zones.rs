@@ -11,6 +11,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use ordain_domain::page::{Direction, PageRequest};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::serial_check::has_own_serials;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::time::{sleep, timeout};
 
 use crate::actors::central::api::deleted_zones::FindDeletedZones;
@@ -19,11 +24,6 @@ use crate::actors::worker::backends::{BackendError, ZoneSpec};
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::propagate::push::{PushAction, push};
 use crate::actors::worker::publish::evaluate::CLAIM_MARGIN;
-use crate::domain::page::{Direction, PageRequest};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::serial_check::has_own_serials;
-use crate::sync::spawn::SpawnBoxed as _;
 
 const PAGE_SIZE: u64 = 500;
 

@@ -17,6 +17,15 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::served::Expected;
+use ordain_domain::ids::{PoolId, TsigKeyId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::pool::{Nameserver, Pool};
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::zone::serial_check::Difference;
 use tokio::time::{Instant, timeout_at};
 
 pub(super) use self::outside::OutsideWatch;
@@ -30,15 +39,6 @@ use crate::actors::central::api::audit::{
     AuditPage, AuditedZone, FindAuditZones, FindRecentZones, RepairZones,
 };
 use crate::dns::client::PollAnswer;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::served::Expected;
-use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::zone::serial_check::Difference;
 use crate::transport::{Cx, Fault, Handle};
 
 /// Queries in flight per name server. After as many timeouts in a row, the server is left out of the rest of the page.

@@ -10,6 +10,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::outside::{Notified, Shown, Trouble};
+use ordain_domain::service::problems::finding::Finding;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -18,12 +24,6 @@ use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::propagate::context::PropagationContext;
 use crate::dns::client::{Notify, NotifyPolicy, PollAnswer};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::outside::{Notified, Shown, Trouble};
-use crate::domain::service::problems::finding::Finding;
 use crate::transport::{Fault, Open};
 
 /// The zones of one server that wait for a check. The next audit finds the others again.

@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
+use ordain_domain::service::problems::alarm::Failure;
+use ordain_domain::service::problems::servers::ProbeFailure;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 
 use super::catch_up::CatchUp;
 use crate::actors::central::api::alarms::{FindServerProbes, ReportServer, ServerProbe};
@@ -16,9 +19,6 @@ use crate::actors::reconcile::{Cadence, Next, Periodic, TaskWatch};
 use crate::actors::worker::WorkerService;
 use crate::actors::worker::context::WorkerContext;
 use crate::dns::client::{ExchangeError, PollAnswer};
-use crate::domain::service::problems::alarm::Failure;
-use crate::domain::service::problems::servers::ProbeFailure;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, Open};
 
 const HEARTBEATS_PER_PROBE: u32 = 2;

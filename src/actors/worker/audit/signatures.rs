@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::stream::{FuturesOrdered, StreamExt as _};
+use ordain_domain::dnssec::served::Expected;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Nameserver;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
 use tokio::time::{Instant, timeout_at};
 
 use super::CONCURRENT_POLLS;
 use crate::actors::central::api::signing::{FaultyZone, RepairSignatures};
 use crate::actors::worker::WorkerService;
-use crate::domain::dnssec::served::Expected;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Nameserver;
-use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault};
 
 /// The outcome under which a fault is counted, besides that of the serial.

@@ -6,6 +6,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::PoolId;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -13,9 +16,6 @@ use crate::actors::central::api::audit::FindUnknownZones;
 use crate::actors::central::api::work::PoolVersion;
 use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::actors::worker::context::WorkerContext;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::PoolId;
-use crate::sync::spawn::SpawnBoxed as _;
 
 const NAMES_PER_CALL: usize = 500;
 const MAX_LOGGED_NAMES: usize = 20;

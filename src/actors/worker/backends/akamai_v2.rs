@@ -10,6 +10,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hyper::header::AUTHORIZATION;
 use hyper::{Method, StatusCode};
+use ordain_config::Password;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::Evidence;
+use ordain_remote::http::encoded;
+use ordain_runtime::clock::Clock;
 use ring::{digest, hmac};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -20,12 +26,6 @@ use super::guard::Guard;
 use super::options::{Options, addresses, same_set, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::clock::Clock;
-use crate::config::Password;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::Evidence;
-use crate::remote::http::encoded;
 
 /// A deletion is a job, whose status is polled this often and this many times per attempt.
 const DELETE_POLL_INTERVAL: Duration = Duration::from_secs(1);

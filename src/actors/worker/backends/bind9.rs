@@ -15,18 +15,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::Evidence;
+use ordain_domain::rng;
+use ordain_runtime::clock::Clock;
 use rand::seq::SliceRandom as _;
 
 use super::guard::Guard;
 use super::options::{Options, addresses, boolean, invalid, same_set};
 use super::rndc::{Key, KeySource, Reply, RndcClient, RndcConfig, RndcError, SessionError, syntax};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::clock::Clock;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::Evidence;
-use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
 /// BIND's own zones, of the class CHAOS.
@@ -36,7 +36,7 @@ const REFRESH_TIME: Duration = Duration::from_millis(300);
 
 /// Driver for a BIND 9 target.
 #[derive(Debug)]
-pub struct Bind9 {
+pub(crate) struct Bind9 {
     client: RndcClient,
     /// The control channel's address and the source of its key, for errors.
     control: HostPort,
@@ -54,7 +54,7 @@ impl Bind9 {
     ///
     /// # Errors
     /// If an option is malformed or the target has no masters.
-    pub fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
+    pub(crate) fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
         let options = Options(target);
         let option = |name: &str| options.get(name);
         let masters = options.masters()?;

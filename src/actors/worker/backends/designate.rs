@@ -8,6 +8,13 @@
 use async_trait::async_trait;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use ordain_config::{KeystoneConfig, Settings};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::Target;
+use ordain_remote::http::{ProxyError, encoded};
+use ordain_remote::keystone::{Keystone, KeystoneError};
+use ordain_runtime::clock::Clock;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
@@ -17,13 +24,6 @@ use super::guard::Guard;
 use super::options::{Options, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::clock::Clock;
-use crate::config::{KeystoneConfig, Settings};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::Target;
-use crate::remote::http::{ProxyError, encoded};
-use crate::remote::keystone::{Keystone, KeystoneError};
 
 #[derive(Debug)]
 pub(super) struct Designate {

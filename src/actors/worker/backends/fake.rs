@@ -10,20 +10,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{Backend, BackendError, Effect, ZoneSpec};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
 
 /// How a [`FakeBackend`] responds to calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Script {
+pub(crate) enum Script {
     /// Succeeds.
     #[default]
     Obey,
     /// Fails with this error.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only tests make the driver fail"))]
     Fail(BackendError),
     /// Never returns.
     Hang,
@@ -31,7 +32,7 @@ pub enum Script {
 
 /// An in-memory driver with scriptable failures.
 #[derive(Debug, Clone)]
-pub struct FakeBackend {
+pub(crate) struct FakeBackend {
     script: Arc<watch::Sender<Script>>,
     state: Arc<Mutex<FakeState>>,
 }
@@ -49,35 +50,27 @@ impl Default for FakeBackend {
     }
 }
 
+#[cfg(test)]
 impl FakeBackend {
     /// Sets the script, also for calls that are currently hanging.
-    pub fn follow(&self, script: Script) {
+    pub(crate) fn follow(&self, script: Script) {
         self.script.send_replace(script);
     }
 
     /// Returns true if the zone was added and not removed since.
     #[must_use]
-    pub fn has(&self, zone: &Name) -> bool {
+    pub(crate) fn has(&self, zone: &Name) -> bool {
         self.state.lock().zones.contains(zone)
-    }
-
-    /// Returns true if [`Backend::turn_from`] was called for the zone.
-    #[must_use]
-    pub fn has_turned(&self, zone: &Name) -> bool {
-        self.state.lock().reordered.contains(zone)
     }
 
     /// Returns the number of `ensure_zone` and `ensure_absent` calls so far.
     #[must_use]
-    pub fn calls(&self) -> usize {
+    pub(crate) fn calls(&self) -> usize {
         self.state.lock().calls
     }
+}
 
-    /// Drops a zone, to simulate data loss on the server.
-    pub fn lose(&self, zone: &Name) {
-        self.state.lock().zones.remove(zone);
-    }
-
+impl FakeBackend {
     async fn act(
         &self,
         change: impl FnOnce(&mut BTreeSet<Name>) -> bool + Send,
@@ -113,9 +106,9 @@ impl Backend for FakeBackend {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt as _;
+    use ordain_domain::ids::ZoneId;
 
     use super::*;
-    use crate::domain::ids::ZoneId;
 
     #[tokio::test]
     async fn fake_backend_follows_its_script() {

@@ -3,10 +3,10 @@
 //! Invariant: a server that is set to ignore queries also fails driver calls.
 
 use async_trait::async_trait;
+use ordain_domain::dns::name::Name;
 
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour};
-use crate::domain::dns::name::Name;
 
 impl Backends {
     /// Registers the `fake` driver for the servers of `net`. A target maps to the server at its NOTIFY address.

@@ -4,26 +4,27 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::slice;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Adoption, Evidence, Owner};
+
 use super::options::addresses;
 use super::{BackendError, Call, ZoneSpec};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::{self, ADOPT_OPTION, ANY_SOURCE, Adoption, Evidence, Owner};
 
 /// The option by which [`super::Backends::build_guarded`] switches the guard on. A driver that a program builds and
 /// calls by itself takes over every secondary zone, as it always has.
 pub(crate) const GUARD_OPTION: &str = "guards_other_zones";
 
 #[derive(Debug)]
-pub(crate) struct Guard {
-    pub(crate) is_on: bool,
+pub struct Guard {
+    pub is_on: bool,
     own: Vec<String>,
     former: Vec<String>,
     adopted: Vec<String>,
 }
 
 impl Guard {
-    pub(crate) fn new(target: &Target) -> Self {
+    pub fn new(target: &Target) -> Self {
         Self {
             is_on: target.options.contains_key(GUARD_OPTION) || super::is_called_by_worker(),
             own: ownership::sources(target),
@@ -47,7 +48,7 @@ impl Guard {
     }
 
     /// Checks a zone whose sources the server shows as the target has them, such as the name of a pattern.
-    pub(crate) fn check_sources(
+    pub fn check_sources(
         &self,
         zone: &ZoneSpec,
         call: Call<'_>,
@@ -137,8 +138,8 @@ mod tests {
 
     #[tokio::test]
     async fn call_decides_whose_zones_may_be_changed() {
-        let name = crate::domain::dns::name::Name::parse("example.org.").unwrap();
-        let zone = ZoneSpec { id: crate::domain::ids::ZoneId::random(), name };
+        let name = ordain_domain::dns::name::Name::parse("example.org.").unwrap();
+        let zone = ZoneSpec { id: ordain_domain::ids::ZoneId::random(), name };
         for (listed, source, expected) in [
             ("former", "slave", [true, true, true]),
             ("former", "former", [true, true, true]),

@@ -22,6 +22,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hyper::header::{AUTHORIZATION, COOKIE, HeaderValue, SET_COOKIE};
 use hyper::{Method, StatusCode};
+use ordain_domain::ids::ProjectId;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::options::{CERT_PEM, KEY_PEM};
+use ordain_remote::http::encoded;
+use ordain_remote::tls::Pem;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -32,11 +37,6 @@ use super::guard::Guard;
 use super::options::{Options, boolean, secret_header};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::domain::ids::ProjectId;
-use crate::domain::pool::Target;
-use crate::domain::pool::options::{CERT_PEM, KEY_PEM};
-use crate::remote::http::encoded;
-use crate::remote::tls::Pem;
 
 /// What Designate puts into a view's name in place of an option that is not set.
 const UNSET_IN_DESIGNATE: &str = "None";

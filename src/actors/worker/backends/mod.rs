@@ -17,9 +17,9 @@
 //!    `probe` with a read-only request, for `ordain doctor`.
 //! 2. Register its factory in `Backends::standard`, and its name in `BUILT_IN_DRIVERS`. The factory gets the pool
 //!    target, and validates its options without connecting or reading files. An option's name decides whether it is
-//!    encrypted (`docs/reference/security.md`). List the options in `src/domain/pool/options.rs`, so that others get
+//!    encrypted (`docs/reference/security.md`). List the options in `crates/domain/src/pool/options.rs`, so that others get
 //!    a warning, and in the reference (`docs/reference/pool-file.md`).
-//! 3. Run `testing::driver_suite` against the real server, with the configuration from its page in
+//! 3. Run `tests/suites/drivers.rs` against the real server, with the configuration from its page in
 //!    `docs/nameservers/`, as `tests/servers/nameservers/drivers/` does.
 
 mod akamai_v2;
@@ -39,27 +39,28 @@ mod pdns4;
 pub(crate) mod pool_cache;
 mod rate_limit;
 mod rest;
-#[doc(hidden)]
-pub mod rndc;
+pub(crate) mod rndc;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ordain_config::files::pool_file::BUILT_IN_DRIVERS;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::Adoption;
+use ordain_runtime::clock::Clock;
 use thiserror::Error;
 use tokio::time::Instant;
 
-pub use self::bind9::Bind9;
-pub use self::fake::{FakeBackend, Script};
-pub use self::native::Native;
-use crate::clock::Clock;
-use crate::config::files::pool_file::BUILT_IN_DRIVERS;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::Adoption;
+pub(crate) use self::bind9::Bind9;
+pub(crate) use self::fake::FakeBackend;
+#[cfg(test)]
+pub(crate) use self::fake::Script;
+pub(crate) use self::native::Native;
 
 /// Identifies a zone to a driver.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,8 +83,8 @@ impl ZoneSpec {
 #[non_exhaustive]
 pub struct Call<'a> {
     pub(crate) adoption: Adoption,
-    pub(crate) owner: Option<&'a ProjectId>,
-    pub(crate) hard_delete: bool,
+    pub owner: Option<&'a ProjectId>,
+    pub hard_delete: bool,
 }
 
 tokio::task_local! {
@@ -410,8 +411,8 @@ impl fmt::Debug for Backends {
 
 #[cfg(test)]
 fn target(driver: &str, options: &[(&str, &str)]) -> Target {
-    use crate::domain::dns::host_port::HostPort;
-    use crate::domain::ids::TargetId;
+    use ordain_domain::dns::host_port::HostPort;
+    use ordain_domain::ids::TargetId;
     Target {
         id: TargetId::random(),
         driver: driver.to_owned(),

@@ -6,7 +6,7 @@ use super::{Backend, BackendError, Effect, ZoneSpec};
 
 /// No-op driver for a target that is an mdns service.
 #[derive(Debug, Clone, Copy)]
-pub struct Native;
+pub(crate) struct Native;
 
 #[async_trait]
 impl Backend for Native {

@@ -7,6 +7,11 @@ use std::net::{IpAddr, SocketAddr};
 use async_trait::async_trait;
 use hyper::Method;
 use hyper::header::{HeaderName, HeaderValue};
+use ordain_config::Password;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::Evidence;
+use ordain_remote::http::encoded;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -15,11 +20,6 @@ use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::config::Password;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::Evidence;
-use crate::remote::http::encoded;
 
 #[derive(Debug)]
 pub(super) struct Ns1 {

@@ -11,6 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM};
+use ordain_domain::pool::ownership::DEFAULT_NSD_PATTERN;
+use ordain_domain::pool::{NSD_CONTROL_PORT, Target};
+use ordain_remote::tls::{ClientTls, Pem};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -20,12 +26,6 @@ use tokio_rustls::TlsConnector;
 use super::guard::Guard;
 use super::options::{Options, invalid};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM};
-use crate::domain::pool::ownership::DEFAULT_NSD_PATTERN;
-use crate::domain::pool::{NSD_CONTROL_PORT, Target};
-use crate::remote::tls::{ClientTls, Pem};
 
 /// NSD drops control connections beyond ten, and several workers share them.
 const MAX_CONNECTIONS: usize = 2;

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use hyper::Uri;
 use hyper::header::HeaderValue;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Target;
+pub(super) use ordain_domain::pool::boolean;
+use ordain_domain::pool::options::NO_CA_FILE;
+use ordain_remote::tls::Pem;
 
 use super::BackendError;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
-pub(super) use crate::domain::pool::boolean;
-use crate::domain::pool::options::NO_CA_FILE;
-use crate::remote::tls::Pem;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);

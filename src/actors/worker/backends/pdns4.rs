@@ -7,6 +7,10 @@ use std::net::SocketAddr;
 use async_trait::async_trait;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::ownership::Evidence;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -15,10 +19,6 @@ use super::guard::Guard;
 use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Call, Effect, ZoneSpec};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::Target;
-use crate::domain::pool::ownership::Evidence;
 
 #[derive(Debug)]
 pub(super) struct Pdns4 {

@@ -13,6 +13,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::ownership::{self, Adoption};
+use ordain_domain::pool::{Pool, Target};
+use ordain_domain::zone::serial_check::POOL_VERSION_GAP;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -20,10 +24,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::options::Options;
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::ownership::{self, Adoption};
-use crate::domain::pool::{Pool, Target};
-use crate::domain::zone::serial_check::POOL_VERSION_GAP;
 
 /// Per target. The set is cleared when it is full.
 const MAX_PUSHED_ZONES: usize = 250_000;

@@ -14,10 +14,9 @@ use hyper::StatusCode;
 use hyper::header::HeaderMap;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
+use ordain_runtime::sync::backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
-
-use crate::sync::backoff::Backoff;
 
 /// The least pause after a 429. It doubles until a request is served.
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);

@@ -13,6 +13,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use ordain_domain::pool::options::CA_PEM;
+use ordain_remote::http::{HttpClient, HttpRequest, HttpResponse};
+use ordain_remote::proxy::Proxies;
+use ordain_remote::tls::ClientTls;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::OnceCell;
@@ -20,10 +24,6 @@ use tokio::sync::OnceCell;
 use super::BackendError;
 use super::options::Options;
 use super::rate_limit::RateLimit;
-use crate::domain::pool::options::CA_PEM;
-use crate::remote::http::{HttpClient, HttpRequest, HttpResponse};
-use crate::remote::proxy::Proxies;
-use crate::remote::tls::ClientTls;
 
 pub(super) const MAX_CONCURRENT_CALLS: usize = 4;
 /// How often a request that gets a 429 is sent, before the call fails.

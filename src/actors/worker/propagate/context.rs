@@ -3,6 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::WorkerConfig;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::served::{Discrepancy, Expected};
+use ordain_domain::ids::TsigKeyId;
+use ordain_domain::pool::Nameserver;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -10,16 +16,10 @@ use super::master_health::MasterHealth;
 use super::outside_notify::AcceptedKeys;
 use super::tsig::SignerCache;
 use crate::actors::worker::central_client::CentralClient;
-use crate::config::WorkerConfig;
 use crate::dns::client::{
     Exchange, Notify, NotifyError, NotifyPolicy, PollAnswer, Signed, check_served, notify, poll_serial,
 };
 use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::served::{Discrepancy, Expected};
-use crate::domain::ids::TsigKeyId;
-use crate::domain::pool::Nameserver;
 
 /// The limit for each of the up to three queries that check a signed zone.
 pub(super) const MAX_CHECK_TIMEOUT: Duration = Duration::from_secs(5);

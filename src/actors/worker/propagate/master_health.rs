@@ -14,16 +14,16 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::TsigKeyId;
+use ordain_domain::pool::Target;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
 use super::context::PropagationContext;
 use crate::dns::client::{ExchangeError, PollAnswer};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::TsigKeyId;
-use crate::domain::pool::Target;
 
 /// How long a successful probe is cached.
 const RESPONSIVE_TTL: Duration = Duration::from_secs(2);

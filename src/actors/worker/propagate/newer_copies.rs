@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::newer_copy::{NewerCopy, ServedKeys};
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::serial_check::{ahead_of, has_own_serials};
 
 use super::context::{MAX_CHECK_TIMEOUT, PropagationContext};
 use crate::actors::central::api::audit::ReportNewerCopies;
 use crate::dns::client::served_keys;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::{NewerCopy, ServedKeys};
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::serial_check::{ahead_of, has_own_serials};
 use crate::transport::Fault;
 
 /// The time for a server that is down, or drops all queries, to delay a change.

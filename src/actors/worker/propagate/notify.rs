@@ -8,6 +8,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use hickory_proto::rr::{RData, Record, RecordType};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::Nameserver;
+use ordain_domain::pool::outside::Notified;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 
@@ -15,12 +21,6 @@ use super::context::PropagationContext;
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::dns::client::{Notify, NotifyPolicy};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::Nameserver;
-use crate::domain::pool::outside::Notified;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
 const MAX_ATTEMPTS: u32 = 4;

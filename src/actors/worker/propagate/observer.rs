@@ -5,15 +5,15 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::pool::Target;
+use ordain_domain::zone::generation::Generation;
+use ordain_runtime::telemetry::metrics::Metrics;
+use ordain_runtime::telemetry::traces::{Span, SpanKind};
 use tokio::time::Instant;
 
 use crate::actors::worker::backends::BackendError;
 use crate::dns::client::PollAnswer;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Target;
-use crate::domain::zone::generation::Generation;
-use crate::telemetry::metrics::Metrics;
-use crate::telemetry::traces::{Span, SpanKind};
 
 /// Traces that follow one zone at each stage. Further ones end early.
 pub(crate) const MAX_TRACES: usize = 16;

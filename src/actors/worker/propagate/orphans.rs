@@ -8,6 +8,8 @@
 
 use std::sync::Arc;
 
+use ordain_domain::ids::PoolId;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
@@ -15,8 +17,6 @@ use super::context::PropagationContext;
 use super::push::{PushAction, push, should_serve};
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundTarget;
-use crate::domain::ids::PoolId;
-use crate::sync::backoff::{Backoff, jitter};
 
 /// Runs the orphan check when dropped.
 pub(crate) struct OrphanGuard {

@@ -10,17 +10,17 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::outside::Notified;
+use ordain_runtime::sync::bounded::Bounded;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::context::PropagationContext;
 use crate::actors::central::api::alarms::FindNotifyKeys;
 use crate::dns::client::{ExchangeError, Notify, NotifyError, NotifyPolicy};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::outside::Notified;
-use crate::sync::bounded::Bounded;
 use crate::transport::Open;
 
 const MAX_REMEMBERED: usize = 10_000;

@@ -9,11 +9,10 @@
 
 use std::collections::VecDeque;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
+use ordain_domain::zone::generation::Generation;
 use tokio::time::Instant;
-
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
-use crate::domain::zone::generation::Generation;
 
 /// On overflow the oldest versions are dropped without a report.
 const MAX_PENDING: usize = 1024;

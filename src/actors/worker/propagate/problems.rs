@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use hickory_proto::op::ResponseCode;
+use ordain_domain::ids::{NameserverId, TargetId};
+use ordain_domain::pool::{Nameserver, Pool};
+use ordain_domain::service::problems::servers::ProbeFailure;
+use ordain_domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 
 use crate::actors::worker::backends::BackendError;
 use crate::dns::client::PollAnswer;
-use crate::domain::ids::{NameserverId, TargetId};
-use crate::domain::pool::{Nameserver, Pool};
-use crate::domain::service::problems::servers::ProbeFailure;
-use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
 
 pub(super) fn of_target(id: TargetId, error: &BackendError) -> Problem {
     let (summary, reason) = match error {

@@ -25,6 +25,13 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use hickory_proto::rr::Record;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::Target;
+use ordain_domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::serial_check::has_own_serials;
+use ordain_domain::zone::status::Outcome;
+use ordain_runtime::sync::backoff::Backoff;
 use tokio::time::{Instant, sleep_until};
 
 use self::failover::Failovers;
@@ -37,13 +44,6 @@ use super::push::{LastError, PushAction, push};
 use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::actors::worker::backends::{BackendError, ZoneSpec};
 use crate::dns::client::PollAnswer;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::Target;
-use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::serial_check::has_own_serials;
-use crate::domain::zone::status::Outcome;
-use crate::sync::backoff::Backoff;
 
 /// Initial delay before NOTIFY is resent to lagging servers. It doubles each time.
 const RENOTIFY_FIRST_DELAY: Duration = Duration::from_secs(2);

@@ -9,6 +9,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::ownership::{Adoption, adopted_sources};
+pub(crate) use ordain_domain::pool::push::PushAction;
+use ordain_domain::pool::push::plan;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::serial_check::ahead_of;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -21,14 +29,6 @@ use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Call, Effect, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::ownership::{Adoption, adopted_sources};
-pub(crate) use crate::domain::pool::push::PushAction;
-use crate::domain::pool::push::plan;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::serial_check::ahead_of;
-use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::FaultCode;
 
 /// A lost datagram must not hide a copy, and a server that answers no query must not delay a push for long.

@@ -7,12 +7,13 @@
 //! - Central is asked immediately before each removal, so a late removal is skipped.
 //! - A removal that raced with the new zone's push restores that zone before it returns.
 
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::ownership::Adoption;
+
 use super::push::ensure;
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::{Backend, BackendError, Call, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::ownership::Adoption;
 
 #[derive(Debug)]
 pub(crate) struct Removal {

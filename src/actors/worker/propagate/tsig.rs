@@ -7,16 +7,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_runtime::clock::Clock;
+use ordain_runtime::sync::bounded::Bounded;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::central_client::CentralClient;
-use crate::clock::Clock;
 use crate::dns::client::ExchangeError;
 use crate::dns::tsig::{Key, SignedBy};
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::sync::bounded::Bounded;
 
 const CACHE_TTL: Duration = Duration::from_secs(2);
 const MAX_KEYS: usize = 10_000;

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
 use tokio::time::timeout;
 
 use super::evaluate::Evaluation;
@@ -13,7 +14,6 @@ use crate::actors::central::api::work::ClaimedZone;
 use crate::actors::mdns::api::lists::ZonesPublished;
 use crate::actors::mdns::api::{Mdns, ZonePublished};
 use crate::actors::worker::context::WorkerContext;
-use crate::domain::ids::ZoneId;
 use crate::transport::{Cx, Message};
 
 /// How long a propagation waits for the broker to confirm the fanout to mdns. The confirm takes seconds if a queue is on

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+
 use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Selection, ZoneState};
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::schedule_zone;
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::zone::generation::Generation;
 use crate::transport::Fault;
 
 /// How much longer a claim lasts than the propagation timeout. An evaluation older than this is repeated before

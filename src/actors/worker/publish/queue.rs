@@ -11,6 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::publishing::Publishing;
+use ordain_runtime::sync::gather::wait_for_next;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
 use tokio::time::Instant;
@@ -19,10 +23,6 @@ use super::announce::announce_all;
 use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::publishing::Publishing;
-use crate::sync::gather::wait_for_next;
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Fault;
 
 /// Central locks the zones of a batch together, and their writers wait for that.

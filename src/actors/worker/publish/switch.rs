@@ -1,8 +1,7 @@
 //! The switch by which a test holds publishing, or makes it fail.
 
+use ordain_domain::zone::publishing::Publishing;
 use tokio::sync::watch;
-
-use crate::domain::zone::publishing::Publishing;
 
 /// Clones share the mode. Outside a test, nothing sets it.
 #[derive(Debug, Clone, Default)]

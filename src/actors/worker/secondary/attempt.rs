@@ -5,6 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::time::Timestamp;
 use tokio::time::sleep;
 
 use super::receive::{Failure, Received, receive};
@@ -19,9 +22,6 @@ use crate::actors::mdns::api::ZonePublished;
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::schedule_zone;
 use crate::dns::client::Delta;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault};
 
 /// Interval at which central is asked to keep other workers off the zone.

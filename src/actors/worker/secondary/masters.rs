@@ -7,18 +7,18 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_config::{Settings, XfrConfig};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::page::{Direction, NamedSortKey, PageRequest};
+use ordain_runtime::sync::host_lookups::HostLookups;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::actors::central::api::Central;
 use crate::actors::central::api::pools::FindPools;
 use crate::actors::master_guard::{MasterGuard, MasterRule};
-use crate::config::{Settings, XfrConfig};
 use crate::dns::client::{TlsClient, Transfers};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ProjectId;
-use crate::domain::page::{Direction, NamedSortKey, PageRequest};
-use crate::sync::host_lookups::HostLookups;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// Addresses of one master that are tried. Each can take a timeout, and the tenant chooses how many there are.

@@ -26,6 +26,10 @@ mod upload;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::ZoneId;
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use parking_lot::Mutex;
 use tracing::Instrument as _;
 
@@ -36,10 +40,6 @@ use super::context::WorkerContext;
 use super::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use crate::actors::central::api::work::{ClaimRefreshes, Found, Lookup};
 use crate::dns::client::Transfers;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::ZoneId;
-use crate::sync::fair_limit::{FairLimit, Limits};
-use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// Refresh tasks per concurrently running refresh.

@@ -10,6 +10,10 @@
 //! - The owner learns the cause of a failure only from a master that serves the zone. Other causes would let a tenant
 //!   probe the workers' network.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::rng;
 use rand::seq::SliceRandom as _;
 
 use super::upload::{self, Pending};
@@ -18,10 +22,6 @@ use crate::actors::central::api::work::{RefreshJob, RefreshResult};
 use crate::actors::worker::context::WorkerContext;
 use crate::dns::client::{Delta, Fetch, Fetched, PollAnswer, TlsClient, TransferError, TransferLimits};
 use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::rng;
 use crate::transport::Fault;
 
 /// What central has yet to store.

@@ -5,11 +5,11 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
+use ordain_domain::ids::ZoneId;
 
 use crate::actors::worker::backends::{Effect, ZoneSpec};
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::publish::evaluate::{Evaluation, evaluate_zone};
-use crate::domain::ids::ZoneId;
 
 pub(super) async fn retransfer(core: &Arc<WorkerContext>, id: ZoneId) {
     let (zone, bound_pool) = match evaluate_zone(core, id, true).await {

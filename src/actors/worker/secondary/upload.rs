@@ -11,6 +11,10 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::rdata::Soa;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::to_stored;
+use ordain_domain::zone::SoaTimers;
 use uuid::Uuid;
 
 use crate::actors::central::api::Central;
@@ -18,10 +22,6 @@ use crate::actors::central::api::work::{
     AddZonePart, RefreshResult, Transferred, TransferredSet, TransferredSoa,
 };
 use crate::dns::client::{Arrived, ArrivedSet};
-use crate::domain::dns::rdata::Soa;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::to_stored;
-use crate::domain::zone::SoaTimers;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 const PART_BYTES: usize = 1 << 20;

@@ -6,22 +6,22 @@ mod secondary;
 
 use std::time::Duration;
 
+use ordain_config::{Settings, WorkerConfig};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::status::{Action, Outcome, Status};
+use ordain_store::StoreError;
+use ordain_store::repo::{claims, journal, pools, recordsets, versions};
 use tokio::time::{Instant, timeout};
 
 use self::fixture::{Fixture, TIMEOUT, nameserver, pool, recover_all};
 use super::*;
 use crate::actors::central::api::status::ReportZone;
-use crate::config::{Settings, WorkerConfig};
 use crate::dns::fake_server::ServerBehaviour;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::Pool;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::status::{Action, Outcome, Status};
-use crate::store::StoreError;
-use crate::store::repo::{claims, journal, pools, recordsets, versions};
 use crate::transport::run_paused;
 
 #[test]

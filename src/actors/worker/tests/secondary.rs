@@ -1,11 +1,12 @@
 //! Tests of fairness between projects when refreshing secondary zones.
 
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::fixtures;
+use ordain_store::repo::{refreshes, zones};
+
 use super::fixture::addr;
 use super::*;
 use crate::actors::worker::api::RefreshZone;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::{refreshes, zones};
-use crate::store::suite::fixtures;
 
 /// Creates `count` secondary zones in a project and requests their refresh.
 async fn request_refreshes(fx: &Fixture, project: &str, count: usize, master: usize) {
@@ -41,7 +42,7 @@ async fn request_refreshes(fx: &Fixture, project: &str, count: usize, master: us
 fn unresponsive_masters_do_not_block_other_projects() {
     run_paused(async {
         let fx = Fixture::new().await;
-        let mut config = Config::default().worker;
+        let mut config = Settings::default().worker;
         config.xfr.max_running = 2;
         let _worker = fx.worker_with(config).await;
         let (silent, healthy) = (fx.server(8), fx.server(9));

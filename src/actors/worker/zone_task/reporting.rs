@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::NameserverId;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::status::Outcome;
+use ordain_runtime::telemetry::traces::Span;
+
 use super::{PROBLEM_INTERVAL, ZoneTask, context_within};
 use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::worker::propagate::propagation::Report;
-use crate::domain::ids::NameserverId;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::status::Outcome;
-use crate::telemetry::traces::Span;
 use crate::transport::Cx;
 
 impl ZoneTask {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use hyper::Method;
-use ordain::remote::http::HttpRequest;
+use ordain_remote::http::HttpRequest;
 use serde_json::{Value, json};
 
 use crate::cli::client::api::address;

@@ -1,6 +1,6 @@
 //! Reports the keys that the revocation of a token has ended.
 
-use ordain::domain::auth::made_key::MadeKey;
+use ordain_domain::auth::made_key::MadeKey;
 use serde::Deserialize;
 
 use crate::cli::client::{Client, path};

@@ -7,10 +7,10 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use hyper::Method;
 use hyper::header::HeaderValue;
-use ordain::clock::Clock;
-use ordain::domain::dns::name::Name;
-use ordain::domain::ids::StaticTokenId;
-use ordain::domain::zone::update::key::Grant;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::StaticTokenId;
+use ordain_domain::zone::update::key::Grant;
+use ordain_runtime::clock::Clock;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

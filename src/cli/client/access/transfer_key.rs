@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
 use hyper::{Method, StatusCode};
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::name::Name;
 use serde::Deserialize;
 use serde_json::json;
 

@@ -5,9 +5,9 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use ordain::actors::worker::backends::rndc::key_statements;
-use ordain::dns::tsig::Key;
-use ordain::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
+use ordain::internal::actors::worker::backends::rndc::key_statements;
+use ordain::internal::dns::tsig::Key;
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
 
 use crate::cli::client::absolute;
 use crate::cli::client::output::printable;

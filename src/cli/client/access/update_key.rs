@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use hyper::Method;
-use ordain::domain::ids::UpdateKeyId;
+use ordain_domain::ids::UpdateKeyId;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;

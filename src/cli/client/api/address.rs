@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use ordain::config::designate::Needs;
-use ordain::config::load::Sources;
-use ordain::remote::http::HttpError;
+use ordain_config::designate::Needs;
+use ordain_config::load::Sources;
+use ordain_remote::http::HttpError;
 
 use crate::cli::default_files;
 use crate::cli::init::from_here;

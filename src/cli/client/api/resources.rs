@@ -5,7 +5,7 @@
 //! that route sends it: each release of Ordain, and Designate. Otherwise it is an `Option` or has a default, and its
 //! comment says when it is missing. A field that may be null but must be present is read with [`nullable`].
 
-use ordain::domain::dns::zonefile::Finding;
+use ordain_domain::dns::zonefile::Finding;
 use serde::Deserialize;
 
 use super::reply::{Unread, nullable};

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use ordain::domain::dns::zonefile::decode;
-use ordain::domain::zone::edit_id::EditId;
+use ordain_domain::dns::zonefile::decode;
+use ordain_domain::zone::edit_id::EditId;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

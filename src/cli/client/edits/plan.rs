@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use ordain::domain::dns::zonefile::Finding;
+use ordain_domain::dns::zonefile::Finding;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 

@@ -12,10 +12,10 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use hyper::{Method, StatusCode};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::Rules;
-use ordain::domain::ids::ZoneId;
-use ordain::remote::http::encoded;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::Rules;
+use ordain_domain::ids::ZoneId;
+use ordain_remote::http::encoded;
 use serde_json::{Map, Value, json};
 
 use super::files;
@@ -117,9 +117,7 @@ impl Apply {
 
 impl Request {
     fn rules(&self) -> Rules {
-        let mut rules = Rules::default();
-        rules.is_partial = self.no_delete;
-        rules
+        Rules { is_partial: self.no_delete, ..Rules::default() }
     }
 
     /// The parameters of a plan that are the same for all files.

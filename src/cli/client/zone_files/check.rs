@@ -8,10 +8,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use ordain::config::designate::Needs;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::Rules;
-use ordain::remote::http::encoded;
+use ordain_config::designate::Needs;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::Rules;
+use ordain_remote::http::encoded;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -121,9 +121,7 @@ impl Check {
                 if subject.is_dir() { zone_files(subject, &self.reading)? } else { vec![subject.clone()] };
             for file in files {
                 let (verdict, remarks) = match LocalZone::read(&file, self.name.clone(), &self.reading) {
-                    Ok(local) => {
-                        local.with_soa().check(rules.clone(), |name| settings.central.zones.lists(name))
-                    }
+                    Ok(local) => local.with_soa().check(rules.clone(), |name| central.zones.lists(name)),
                     Err(error) if !printer.names_subjects => return Err(error),
                     Err(error) => {
                         (None, Remarks { errors: vec![format_error_chain(&error)], warnings: Vec::new() })

@@ -9,8 +9,8 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use ordain::domain::dns::zonefile::{Finding, decode};
-use ordain::remote::http::encoded;
+use ordain_domain::dns::zonefile::{Finding, decode};
+use ordain_remote::http::encoded;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

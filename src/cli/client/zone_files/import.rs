@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::Rules;
-use ordain::domain::dnssec::Denial;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::Rules;
+use ordain_domain::dnssec::Denial;
 use serde_json::{Map, Value, json};
 
 use super::files;

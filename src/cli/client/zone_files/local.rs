@@ -11,9 +11,9 @@ use std::sync::atomic::AtomicBool;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::{Apex, Import, ImportedSet, Rules, Size, WARNING_CODES};
-use ordain::domain::dns::zonefile::{Finding, Findings, Joined, PROJECT_COMMENT, Report, decode};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::{Apex, Import, ImportedSet, Rules, Size, WARNING_CODES};
+use ordain_domain::dns::zonefile::{Finding, Findings, Joined, PROJECT_COMMENT, Report, decode};
 
 use crate::cli::client::absolute;
 use crate::cli::client::api::resources::ServerFindings;

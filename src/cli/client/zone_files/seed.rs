@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::ensure;
-use ordain::domain::dns::name::Name;
-use ordain::domain::tenancy::quota::HOW_TO_RAISE;
+use ordain_domain::dns::name::Name;
+use ordain_domain::tenancy::quota::HOW_TO_RAISE;
 use serde_json::Map;
 
 use super::files;

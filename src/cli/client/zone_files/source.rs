@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
-use ordain::clock::Clock;
-use ordain::dns::client::{SocketExchange, TransferError, TransferLimits, Transfers as _};
-use ordain::dns::tsig::SignedBy;
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::rdata::RData;
-use ordain::domain::dns::zonefile::write_record;
+use ordain::internal::dns::client::{SocketExchange, TransferError, TransferLimits, Transfers as _};
+use ordain::internal::dns::tsig::SignedBy;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::zonefile::write_record;
+use ordain_runtime::clock::Clock;
 
 use super::local::{LocalZone, Reading, without_parts};
 use crate::cli::client::access::tsig_file::TsigFile;

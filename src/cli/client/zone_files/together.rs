@@ -5,8 +5,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::zonefile::import::{ImportedSet, cross_references};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::import::{ImportedSet, cross_references};
 use serde_json::Value;
 
 use super::local::Reading;

@@ -7,8 +7,8 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::Method;
-use ordain::domain::ids::ZoneId;
-use ordain::domain::suggestion::suggest;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::suggestion::suggest;
 use serde::Deserialize;
 
 use crate::cli::client::api::reply::{Reply, UnexpectedReply, Unread};

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use hyper::Method;
-use ordain::domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use ordain_domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

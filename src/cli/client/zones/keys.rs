@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::name::Name;
 use serde_json::{Map, Value, json};
 
 use crate::cli::read_text;

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use ordain::config::Settings;
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::deployment::open_store;
-use ordain::domain::dns::host_port::HostPort;
+use ordain::internal::deployment::open_store;
+use ordain_config::Settings;
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_domain::dns::host_port::HostPort;
 
 use self::copies::{await_zones, renew_copies, report_unknown_zones};
 use self::entries::Entries;

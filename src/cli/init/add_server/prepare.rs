@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::{Method, StatusCode};
-use ordain::config::Settings;
-use ordain::deployment::open_store;
-use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
-use ordain::domain::dns::name::Name;
-use ordain::remote::http::{HttpClient, HttpRequest, Token};
+use ordain::internal::deployment::open_store;
+use ordain::internal::dns::client::{PollAnswer, SocketExchange, poll_serial};
+use ordain_config::Settings;
+use ordain_domain::dns::name::Name;
+use ordain_remote::http::{HttpClient, HttpRequest, Token};
 use tokio::time::{Instant, sleep};
 
 use super::copies::live_zones;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
-use ordain::config::Settings;
-use ordain::deployment::{host_setup, open_store};
-use ordain::domain::auth::made_key::KeyFate;
-use ordain::domain::dns::name::Name;
+use ordain::internal::deployment::{host_setup, open_store};
+use ordain_config::Settings;
+use ordain_domain::auth::made_key::KeyFate;
+use ordain_domain::dns::name::Name;
 
 use super::first::MIN_HOSTS;
 use super::hosts::{Host, Hosts, PrivateAddress};

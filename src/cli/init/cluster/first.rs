@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
-use ordain::actors::central::pools::apply::{self, Options};
-use ordain::clock::Clock;
-use ordain::config::{DatabaseUrl, Settings};
-use ordain::deployment::{check_certificate, host_setup, stored_pools};
-use ordain::domain::auth::made_key::KeyFate;
-use ordain::domain::auth::static_token::SecretToken;
-use ordain::domain::suggestion::suggest;
-use ordain::store::Store;
+use ordain::internal::actors::central::pools::apply::{self, Options};
+use ordain::internal::deployment::{check_certificate, host_setup, stored_pools};
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::auth::made_key::KeyFate;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::suggestion::suggest;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
 
 use super::hosts::{Host, Hosts};
 use super::join_file::JoinFile;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use ipnet::IpNet;
-use ordain::config::BrokerUrl;
-use ordain::deployment::host_setup;
+use ordain::internal::deployment::host_setup;
+use ordain_config::BrokerUrl;
 
 use super::dns_port;
 use super::hosts::{Host, Hosts};
@@ -144,7 +144,7 @@ impl ConfigFile {
         for key in LISTENERS {
             let mut moved = Vec::new();
             for text in self.strings(key) {
-                let at = ordain::config::listen_address(&text).map_err(|why| anyhow!("{key}: {why}"))?;
+                let at = ordain_config::listen_address(&text).map_err(|why| anyhow!("{key}: {why}"))?;
                 let is_public = hosts.all.iter().any(|host| host.server.addresses.contains(&at.ip()));
                 if at.ip().is_loopback() || at.ip().is_unspecified() {
                     moved.push(at);

@@ -3,12 +3,12 @@
 //! Invariant: a host's token has an id that is derived from the host's name. The token's name does not show the host:
 //! the first host's is `admin`.
 
-use ordain::config::Settings;
-use ordain::domain::auth::made_key::KeyFate;
-use ordain::domain::auth::static_token::{SecretToken, StaticToken};
-use ordain::domain::ids::StaticTokenId;
-use ordain::store::Store;
-use ordain::store::repo::admin::static_tokens;
+use ordain_config::Settings;
+use ordain_domain::auth::made_key::KeyFate;
+use ordain_domain::auth::static_token::{SecretToken, StaticToken};
+use ordain_domain::ids::StaticTokenId;
+use ordain_store::Store;
+use ordain_store::repo::admin::static_tokens;
 use sha2::{Digest as _, Sha256};
 
 use super::hosts::{Host, Hosts};
@@ -83,7 +83,7 @@ fn id_of(host: &Host) -> StaticTokenId {
 
 #[cfg(test)]
 mod tests {
-    use ordain::domain::time::Timestamp;
+    use ordain_domain::time::Timestamp;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use ordain::domain::dns::name::Name;
+use ordain_domain::dns::name::Name;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::init::name_server::{self, NameServer};

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
-use ordain::config::Settings;
-use ordain::deployment::{check_certificate, host_setup, open_store, read_pools};
-use ordain::domain::auth::made_key::KeyFate;
-use ordain::domain::auth::static_token::SecretToken;
-use ordain::domain::suggestion::suggest;
+use ordain::internal::deployment::{check_certificate, host_setup, open_store, read_pools};
+use ordain_config::Settings;
+use ordain_domain::auth::made_key::KeyFate;
+use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::suggestion::suggest;
 
 use super::hosts::{Host, Hosts};
 use super::join_file::{JoinFile, RENEW};

@@ -18,8 +18,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use ordain::config::files::pool_file::PoolSpec;
-use ordain::config::{CoordinatorKind, Settings};
+use ordain_config::files::pool_file::PoolSpec;
+use ordain_config::{CoordinatorKind, Settings};
 
 pub(in crate::cli) use self::commands::HostCommand;
 pub(super) use self::hosts::{Hosts, PrivateAddress};

@@ -4,8 +4,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use ordain::config::files::pool_file::{PoolSpec, TargetSpec};
-use ordain::domain::dns::host_port::HostPort;
+use ordain_config::files::pool_file::{PoolSpec, TargetSpec};
+use ordain_domain::dns::host_port::HostPort;
 
 use super::hosts::{Host, Hosts};
 use crate::cli::init::add_server::host_port;

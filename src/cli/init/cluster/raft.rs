@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use ordain::config::Settings;
-use ordain::deployment::operator::{Operation, Operator, Overview};
+use ordain::internal::deployment::operator::{Operation, Operator, Overview};
+use ordain_config::Settings;
 use tokio::time::{Instant, sleep};
 
 const TIME_LIMIT: Duration = Duration::from_secs(45);

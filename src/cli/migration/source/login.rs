@@ -5,7 +5,7 @@
 use mysql_async::{Conn, DriverError, Error, IoError, Opts};
 
 use super::url::SourceUrl;
-use crate::migration::findings::Findings;
+use crate::cli::migration::findings::Findings;
 
 /// The server's code for a wrong password.
 const WRONG_PASSWORD: u16 = 1045;

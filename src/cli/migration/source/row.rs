@@ -5,18 +5,18 @@
 use std::sync::Arc;
 
 use mysql_async::Value as MysqlValue;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
+use ordain_store::{Row, StoreError, Value};
 use uuid::Uuid;
 
 use super::unreadable;
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
-use crate::migration::MigrationError;
-use crate::store::{Row, StoreError, Value};
+use crate::cli::migration::MigrationError;
 
 type Result<T> = std::result::Result<T, MigrationError>;
 
 #[derive(Debug)]
-pub(in crate::migration) struct SourceRow {
+pub(in crate::cli::migration) struct SourceRow {
     table: &'static str,
     row: Row,
 }
@@ -40,59 +40,59 @@ impl SourceRow {
         get(&mut self.row).map_err(|error| unreadable(format!("table {}: {error}", self.table)))
     }
 
-    pub(in crate::migration) fn value(&mut self, column: &str) -> Result<Value> {
+    pub(in crate::cli::migration) fn value(&mut self, column: &str) -> Result<Value> {
         self.get(|row| row.value(column))
     }
 
-    pub(in crate::migration) fn int(&mut self, column: &str) -> Result<i64> {
+    pub(in crate::cli::migration) fn int(&mut self, column: &str) -> Result<i64> {
         self.get(|row| row.int(column))
     }
 
-    pub(in crate::migration) fn int_opt(&mut self, column: &str) -> Result<Option<i64>> {
+    pub(in crate::cli::migration) fn int_opt(&mut self, column: &str) -> Result<Option<i64>> {
         self.get(|row| row.int_opt(column))
     }
 
-    pub(in crate::migration) fn number<T: TryFrom<i64>>(&mut self, column: &str) -> Result<T> {
+    pub(in crate::cli::migration) fn number<T: TryFrom<i64>>(&mut self, column: &str) -> Result<T> {
         self.get(|row| row.number(column))
     }
 
     /// NULL is false.
-    pub(in crate::migration) fn flag(&mut self, column: &str) -> Result<bool> {
+    pub(in crate::cli::migration) fn flag(&mut self, column: &str) -> Result<bool> {
         Ok(self.int_opt(column)?.is_some_and(|number| number != 0))
     }
 
-    pub(in crate::migration) fn text(&mut self, column: &str) -> Result<String> {
+    pub(in crate::cli::migration) fn text(&mut self, column: &str) -> Result<String> {
         self.get(|row| row.text(column))
     }
 
-    pub(in crate::migration) fn text_opt(&mut self, column: &str) -> Result<Option<String>> {
+    pub(in crate::cli::migration) fn text_opt(&mut self, column: &str) -> Result<Option<String>> {
         self.get(|row| row.text_opt(column))
     }
 
     /// Takes users' free text. U+0000, which PostgreSQL cannot store, becomes U+FFFD.
-    pub(in crate::migration) fn prose(&mut self, column: &str) -> Result<Option<String>> {
+    pub(in crate::cli::migration) fn prose(&mut self, column: &str) -> Result<Option<String>> {
         Ok(self.text_opt(column)?.map(|text| text.replace('\0', "\u{fffd}")))
     }
 
-    pub(in crate::migration) fn project(&mut self, column: &str) -> Result<Option<ProjectId>> {
+    pub(in crate::cli::migration) fn project(&mut self, column: &str) -> Result<Option<ProjectId>> {
         Ok(self.text_opt(column)?.map(ProjectId::new))
     }
 
     /// Takes a UUID, which Designate stores as hexadecimal text.
-    pub(in crate::migration) fn id<T: From<Uuid>>(&mut self, column: &str) -> Result<T> {
+    pub(in crate::cli::migration) fn id<T: From<Uuid>>(&mut self, column: &str) -> Result<T> {
         self.get(|row| parse_id(column, &row.text(column)?))
     }
 
-    pub(in crate::migration) fn id_opt<T: From<Uuid>>(&mut self, column: &str) -> Result<Option<T>> {
+    pub(in crate::cli::migration) fn id_opt<T: From<Uuid>>(&mut self, column: &str) -> Result<Option<T>> {
         self.get(|row| row.text_opt(column)?.map(|text| parse_id(column, &text)).transpose())
     }
 
-    pub(in crate::migration) fn time_opt(&mut self, column: &str) -> Result<Option<Timestamp>> {
+    pub(in crate::cli::migration) fn time_opt(&mut self, column: &str) -> Result<Option<Timestamp>> {
         self.get(|row| row.time_opt(column))
     }
 
     /// Takes a creation time. NULL becomes the epoch, which also sorts first.
-    pub(in crate::migration) fn time(&mut self, column: &str) -> Result<Timestamp> {
+    pub(in crate::cli::migration) fn time(&mut self, column: &str) -> Result<Timestamp> {
         Ok(self.time_opt(column)?.unwrap_or_default())
     }
 }

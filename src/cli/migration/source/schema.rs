@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Source, unreadable};
-use crate::migration::MigrationError;
-use crate::migration::findings::Findings;
+use crate::cli::migration::MigrationError;
+use crate::cli::migration::findings::Findings;
 
 /// Yoga's version, from before Designate used alembic.
 const YOGA: i64 = 103;
@@ -61,7 +61,7 @@ const KNOWN_COLUMNS: [(&str, &str); 24] = [
 
 /// The columns of each table.
 #[derive(Debug, Default)]
-pub(in crate::migration) struct Schema(BTreeMap<String, BTreeSet<String>>);
+pub(in crate::cli::migration) struct Schema(BTreeMap<String, BTreeSet<String>>);
 
 impl Schema {
     /// Reads the schema and checks its version.
@@ -105,12 +105,12 @@ impl Schema {
         ))
     }
 
-    pub(in crate::migration) fn has_table(&self, table: &str) -> bool {
+    pub(in crate::cli::migration) fn has_table(&self, table: &str) -> bool {
         self.0.contains_key(table)
     }
 
     /// The select list item for a column that older schemas lack.
-    pub(in crate::migration) fn optional(&self, table: &str, column: &str) -> String {
+    pub(in crate::cli::migration) fn optional(&self, table: &str, column: &str) -> String {
         let exists = self.0.get(table).is_some_and(|columns| columns.contains(column));
         if exists { column.to_owned() } else { format!("NULL AS {column}") }
     }

@@ -7,17 +7,17 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use mysql_async::OptsBuilder;
+use ordain_config::parse::broker_url::decode;
+use ordain_config::parse::ini;
 
 use super::tls::TlsParameters;
-use crate::config::parse::broker_url::decode;
-use crate::config::parse::ini;
 
 const FORM: &str = "expected mysql://USER:PASSWORD@HOST[:PORT]/DATABASE";
 const DEFAULT_PORT: u16 = 3306;
 
 /// Where Designate's database is, and how to log in.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct SourceUrl {
+pub(crate) struct SourceUrl {
     user: String,
     password: Option<String>,
     host: String,

@@ -5,8 +5,8 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
 
 #[derive(Debug, Default)]
 pub(super) struct Dnames {

@@ -9,22 +9,23 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, Soa};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::soa;
+use ordain_domain::pool::Pool;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_store::repo::recordsets;
+
 use super::dnames::Dnames;
 use super::recordset::{Converted, SourceSet};
 use super::serials::Polled;
 use super::verify::Transferred;
 use super::{Context, GENERATION};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::soa;
-use crate::domain::pool::Pool;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::repo::recordsets;
 
 #[derive(Debug)]
 pub(super) struct Draft {

@@ -2,16 +2,17 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::ZoneKind;
-use crate::migration::MigrationError;
-use crate::migration::findings::Findings;
-use crate::migration::pools::Pools;
-use crate::migration::source::Source;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::ZoneKind;
+
+use crate::cli::migration::MigrationError;
+use crate::cli::migration::findings::Findings;
+use crate::cli::migration::pools::Pools;
+use crate::cli::migration::source::Source;
 
 #[derive(Debug, Default)]
-pub(in crate::migration) struct ZoneIndex {
+pub(in crate::cli::migration) struct ZoneIndex {
     by_name: HashMap<(PoolId, String), ZoneId>,
     migrated: HashSet<ZoneId>,
     /// The names of the migrated secondary zones.
@@ -22,7 +23,7 @@ pub(in crate::migration) struct ZoneIndex {
 
 impl ZoneIndex {
     /// Decides which zones are migrated.
-    pub(in crate::migration) async fn read(
+    pub(in crate::cli::migration) async fn read(
         source: &mut Source,
         pools: &Pools,
         findings: &Findings<'_>,
@@ -66,16 +67,16 @@ impl ZoneIndex {
     }
 
     /// True if the zone is migrated.
-    pub(in crate::migration) fn contains(&self, id: ZoneId) -> bool {
+    pub(in crate::cli::migration) fn contains(&self, id: ZoneId) -> bool {
         self.migrated.contains(&id)
     }
 
     /// The zone's name, if it is a migrated secondary zone.
-    pub(in crate::migration) fn secondary_name(&self, id: ZoneId) -> Option<&Name> {
+    pub(in crate::cli::migration) fn secondary_name(&self, id: ZoneId) -> Option<&Name> {
         self.secondaries.get(&id)
     }
 
-    pub(in crate::migration) fn was_in_source(&self, id: ZoneId) -> bool {
+    pub(in crate::cli::migration) fn was_in_source(&self, id: ZoneId) -> bool {
         self.contains(id) || self.others.contains(&id)
     }
 

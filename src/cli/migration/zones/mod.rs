@@ -14,6 +14,16 @@ mod verify;
 
 use std::collections::HashMap;
 
+use ordain::internal::actors::master_guard::MasterGuard;
+use ordain::internal::dns::client::SocketExchange;
+use ordain::internal::dns::client::server_addresses::ServerAddresses;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::{PoolId, RecordsetId, ZoneId};
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::generation::Generation;
+use ordain_runtime::clock::Clock;
+use ordain_store::Value;
+
 use self::draft::Draft;
 pub(super) use self::index::ZoneIndex;
 use self::recordset::{Converted, MANAGED_COLUMNS, SourceSet};
@@ -24,15 +34,6 @@ use super::keys::Keys;
 use super::pools::Pools;
 use super::source::Source;
 use super::target::{Batch, Output, TableRows};
-use crate::actors::master_guard::MasterGuard;
-use crate::clock::Clock;
-use crate::dns::client::SocketExchange;
-use crate::dns::client::server_addresses::ServerAddresses;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{PoolId, RecordsetId, ZoneId};
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::generation::Generation;
-use crate::store::Value;
 
 /// The generation of every migrated zone. The one before it stands for what the name servers already have.
 pub(super) const GENERATION: Generation = Generation::FIRST.next();

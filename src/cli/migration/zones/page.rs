@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::status::{Action, Progress, Status};
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+
 use super::draft::Draft;
 use super::{Context, GENERATION};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::status::{Action, Progress, Status};
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::migration::MigrationError;
-use crate::migration::source::{Source, SourceRow, unreadable};
+use crate::cli::migration::MigrationError;
+use crate::cli::migration::source::{Source, SourceRow, unreadable};
 
 /// Reads up to `size` zones whose ids follow `after`. Returns the last id as stored, and the zones that are migrated.
 pub(super) async fn read(

@@ -6,25 +6,25 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::{parse_zone_file_rdata, read_stored};
+use ordain_domain::ids::{ProjectId, RecordsetId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::{Recordset, Source};
+use ordain_domain::zone::status::{Action, Status};
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::Value;
+use ordain_store::repo::recordsets::managed::{FLOATING_IP, PLUGIN};
 use uuid::Uuid;
 
 use super::GENERATION;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{parse_zone_file_rdata, read_stored};
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::{Recordset, Source};
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::migration::MigrationError;
-use crate::migration::findings::Findings;
-use crate::migration::source::SourceRow;
-use crate::store::Value;
-use crate::store::repo::recordsets::managed::{FLOATING_IP, PLUGIN};
+use crate::cli::migration::MigrationError;
+use crate::cli::migration::findings::Findings;
+use crate::cli::migration::source::SourceRow;
 
 /// One row for each record, and one for a recordset without records.
 pub(super) const SELECT: &str = "SELECT s.id, s.zone_id, s.tenant_id, s.name, s.type, s.ttl, s.description, \

@@ -6,19 +6,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use ordain::internal::dns::client::{Exchange, PollAnswer, Signed, poll_serial};
+use ordain::internal::dns::tsig::SignedBy;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::PoolId;
+use ordain_domain::pool::Pool;
+use ordain_domain::zone::Zone;
+use ordain_runtime::clock::Clock;
 
 use super::draft::Draft;
-use crate::clock::Clock;
-use crate::dns::client::{Exchange, PollAnswer, Signed, poll_serial};
-use crate::dns::tsig::SignedBy;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::PoolId;
-use crate::domain::pool::Pool;
-use crate::domain::zone::Zone;
-use crate::migration::findings::Findings;
-use crate::migration::keys::Keys;
+use crate::cli::migration::findings::Findings;
+use crate::cli::migration::keys::Keys;
 
 const CONCURRENT_ZONES: usize = 32;
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -8,17 +8,17 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use ordain::internal::dns::client::{ArrivedSet, TransferLimits, Transfers};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::zone::Zone;
 
 use super::Context;
 use super::draft::Draft;
 use super::recordset::Converted;
-use crate::dns::client::{ArrivedSet, TransferLimits, Transfers};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::zone::Zone;
-use crate::migration::findings::Findings;
+use crate::cli::migration::findings::Findings;
 
 /// Designate reads a whole zone before it sends the first message.
 const LIMITS: TransferLimits = TransferLimits {

@@ -1,13 +1,13 @@
 //! The lookup for stored recordsets must agree with the name server's on random zones and names.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::lookup::{Cut, Located, PathOwners, locate, needed_names};
 use proptest::prelude::*;
 
 use super::super::lookup::{Found, find};
 use super::support::{name, zone};
 use crate::dns::wire::QName;
 use crate::dns::zone::ZoneView;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::lookup::{Cut, Located, PathOwners, locate, needed_names};
 
 const APEX: &str = "z.";
 

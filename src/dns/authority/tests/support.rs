@@ -4,16 +4,16 @@ use std::str::FromStr as _;
 
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RecordType as HickoryType};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{Field, RData};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::generation::Generation;
 
 use super::super::*;
 use crate::dns::zone::{RrSet, StoredZone, ZoneData, ZoneEdit, ZoneVersion};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Field, RData};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::generation::Generation;
 
 pub(in crate::dns) const UDP: Peer = peer(TransportProtocol::Udp);
 pub(in crate::dns) const TCP: Peer = peer(TransportProtocol::Tcp);

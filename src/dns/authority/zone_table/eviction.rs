@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
 use parking_lot::MutexGuard;
 use tokio::time::Instant;
 
 use super::{Cached, Index, LISTED_MEMORY, ZoneTable};
-use crate::domain::ids::ZoneId;
 
 /// Bounds the memory beyond the limit. Further large zones are evicted like small ones.
 const MAX_LARGE_ZONES: usize = 4;

@@ -7,11 +7,12 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, Soa};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+
 use super::TransferError;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
 
 const RRSIG: u16 = 46;
 
@@ -36,7 +37,7 @@ pub struct ArrivedSet {
 
 /// A zone being received.
 #[derive(Debug)]
-pub struct Assembly {
+pub(crate) struct Assembly {
     zone: Name,
     max_records: usize,
     /// The limit for `text`, the zone's size in text form.
@@ -55,7 +56,7 @@ impl Assembly {
     /// Limits the zone to `max_records` records and `max_text` octets of text. The text needs its own limit, because
     /// names are compressed on the wire.
     #[must_use]
-    pub fn new(zone: Name, max_records: usize, max_text: usize) -> Self {
+    pub(crate) fn new(zone: Name, max_records: usize, max_text: usize) -> Self {
         let (sets, index_of) = (Vec::new(), HashMap::new());
         Self {
             zone,
@@ -72,17 +73,17 @@ impl Assembly {
     }
 
     #[must_use]
-    pub const fn is_complete(&self) -> bool {
+    pub(crate) const fn is_complete(&self) -> bool {
         self.complete
     }
 
     #[must_use]
-    pub const fn records(&self) -> usize {
+    pub(crate) const fn records(&self) -> usize {
         self.records
     }
 
     /// Adds the next record. Fails if it is out of place or exceeds a limit.
-    pub fn add(&mut self, name: Name, ttl: Ttl, data: RData) -> Result<(), TransferError> {
+    pub(crate) fn add(&mut self, name: Name, ttl: Ttl, data: RData) -> Result<(), TransferError> {
         let not_a_zone = |reason| Err(TransferError::NotAZone { reason });
         if self.complete {
             return not_a_zone("records follow the closing SOA");
@@ -141,7 +142,7 @@ impl Assembly {
     }
 
     /// Returns the zone. Fails if the closing SOA or the apex NS set is missing.
-    pub fn finish(self) -> Result<Arrived, TransferError> {
+    pub(crate) fn finish(self) -> Result<Arrived, TransferError> {
         self.log_skipped();
         let Some((soa, soa_ttl)) = self.soa.filter(|_| self.complete) else {
             return Err(TransferError::CutShort { records: self.records });

@@ -1,12 +1,12 @@
 //! The transfer client without a network, for `fuzz/`. The input is complete, so nothing waits.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use tokio::time::Instant;
 
 use super::response::Response;
 use super::stream::{read_response, read_zone};
 use super::{Arrived, TransferError, TransferLimits};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
 
 /// Reads `octets` as a master's response to the request with this id: first to IXFR from serial 1, which must only
 /// end, and then to AXFR.

@@ -3,12 +3,13 @@
 //! Invariants: compression pointers only point backwards, so parsing terminates. No read passes the end of the message
 //! or of a record.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+
 use super::TransferError;
 use crate::dns::cursor::Cursor;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
 
 const IN: u16 = 1;
 /// The EDNS pseudo-record (RFC 6891).

@@ -6,7 +6,7 @@
 mod assemble;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
-pub mod fuzzing;
+pub(crate) mod fuzzing;
 mod message;
 mod response;
 mod stream;
@@ -20,18 +20,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use hickory_proto::op::ResponseCode;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use thiserror::Error;
 
-pub use self::assemble::{Arrived, ArrivedSet, Assembly};
+pub(crate) use self::assemble::Assembly;
+pub use self::assemble::{Arrived, ArrivedSet};
 pub(crate) use self::message::{Incoming, RecordHead};
-pub use self::response::{Delta, Fetched};
+pub(crate) use self::response::{Delta, Fetched};
 pub(super) use self::stream::fetch;
 pub(crate) use self::tls::ALPN_DOT;
-pub use self::tls::TlsClient;
+pub(crate) use self::tls::TlsClient;
 use crate::dns::tsig::{AnswerError, SignedBy};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
 
 /// Limits of one transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

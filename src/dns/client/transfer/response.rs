@@ -2,13 +2,14 @@
 //!
 //! Invariant: the differences of an accepted response lead without a gap from the known serial to the first record's.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{RData, Soa};
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+
 use super::TransferError;
 use super::TransferLimits;
 use super::assemble::{Arrived, Assembly, text_of};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
 
 /// The limit for the differences in text form, which central gets in one message. Beyond it AXFR is used.
 const MAX_DELTA_TEXT: usize = 2 << 20;
@@ -173,8 +174,9 @@ impl Response {
 mod tests {
     use std::time::Duration;
 
+    use ordain_domain::dns::record_type::RecordType;
+
     use super::*;
-    use crate::domain::dns::record_type::RecordType;
 
     /// Reads a response to IXFR from serial 1. A number is a SOA with that serial, `ns` the apex NS record, `out` a
     /// record of another zone, and any other word an address at that label.

@@ -7,6 +7,8 @@ use std::io;
 use std::net::SocketAddr;
 
 use hickory_proto::op::ResponseCode;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
@@ -17,8 +19,6 @@ use super::message::Incoming;
 use super::response::{Fetched, Response};
 use super::{Fetch, TransferError, TransferLimits};
 use crate::dns::tsig::{AnswerError, SignedBy};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
 
 /// The size of the TCP length prefix.
 const PREFIX: usize = 2;

@@ -4,14 +4,14 @@ use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::rdata::NULL;
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
 use hickory_proto::serialize::txt::Parser;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::to_stored;
 use proptest::prelude::*;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Duration, Instant};
 
 use super::stream::read_zone;
 use super::*;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::to_stored;
 
 const ID: u16 = 7;
 const LIMITS: TransferLimits = TransferLimits {

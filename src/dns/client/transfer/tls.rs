@@ -6,13 +6,12 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use ordain_runtime::tls;
 use rustls::RootCertStore;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-
-use crate::tls;
 
 /// The ALPN id of DNS over TLS.
 pub(crate) const ALPN_DOT: &[u8] = b"dot";

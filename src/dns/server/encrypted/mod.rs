@@ -12,6 +12,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ordain_runtime::sync::spawn::spawn_boxed;
 use rustls::server::ResolvesServerCert;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -20,7 +21,6 @@ use super::{BindError, Limits, Reply, Responder, Server, bind_each, listen_tcp};
 use crate::dns::authority::{Peer, causes};
 use crate::dns::client::ALPN_DOT;
 use crate::dns::wire::{Opcode, Rcode, Request, kind};
-use crate::sync::spawn::spawn_boxed;
 
 /// The largest request over HTTPS and QUIC, in octets. Even a padded query is much smaller.
 const MAX_REQUEST: u16 = 4096;
@@ -45,7 +45,7 @@ impl Server {
     ) -> Result<Self, BindError> {
         let mut server = Self::new();
         let admissions = Admissions::new(limits.connections);
-        let config = |alpn: &[u8]| crate::tls::server(Arc::clone(certificate), &[alpn]);
+        let config = |alpn: &[u8]| ordain_runtime::tls::server(Arc::clone(certificate), &[alpn]);
         let acceptor = |address, only_v6, protocol| {
             let listener = listen_tcp(address, only_v6)?;
             let (responder, admissions) = (Arc::clone(responder), admissions.clone());

@@ -10,6 +10,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use ordain_runtime::sync::listen::allow_missing_address;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use quinn::crypto::rustls::QuicServerConfig;
 use quinn::{
     Endpoint, EndpointConfig, Incoming, ReadError, ReadToEndError, RecvStream, SendStream, ServerConfig,
@@ -24,8 +26,6 @@ use super::{MAX_REQUEST, MAX_STREAMS, answer};
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::server::tcp::Admissions;
 use crate::dns::server::{Limits, Responder};
-use crate::sync::listen::allow_missing_address;
-use crate::sync::spawn::SpawnBoxed as _;
 
 pub(super) const ALPN: &[u8] = b"doq";
 /// RFC 9250, section 4.3.

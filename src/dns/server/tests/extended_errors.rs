@@ -2,13 +2,13 @@
 
 use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::rdata::opt::EdnsCode;
+use ordain_domain::ids::{ProjectId, UpdateKeyId};
+use ordain_domain::zone::update::Update;
+use ordain_runtime::sync::fair_limit::Permit;
 
 use super::*;
 use crate::dns::authority::tests::support::with_edns;
 use crate::dns::update::Failure;
-use crate::domain::ids::{ProjectId, UpdateKeyId};
-use crate::domain::zone::update::Update;
-use crate::sync::fair_limit::Permit;
 
 fn key() -> Key {
     Key::new("k", TsigAlgorithm::HmacSha256, "c2VjcmV0").unwrap()

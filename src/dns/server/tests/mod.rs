@@ -2,13 +2,17 @@
 
 use async_trait::async_trait;
 use hickory_proto::op::Message;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::Notify;
 
 use super::*;
-use crate::clock::Clock;
 use crate::dns::authority::Peer;
 use crate::dns::authority::tests::support::{TCP, authority, lines, name, question, zone};
 use crate::dns::client::{
@@ -19,10 +23,6 @@ use crate::dns::fake_server::TransferSource as _;
 use crate::dns::tsig::{AnswerError, Key, Keyring, Scope, SignedBy, error};
 use crate::dns::wire::QName;
 use crate::dns::zone::{RrSet, ZoneData, ZoneEdit};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::tsig_key::TsigAlgorithm;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
 
 mod addresses;
 mod encrypted;
@@ -378,14 +378,14 @@ impl Backing for Arc<Gate> {
 }
 
 struct Pages {
-    origin: crate::domain::dns::name::Name,
+    origin: ordain_domain::dns::name::Name,
     soa: RrSet,
     pages: Vec<Sets>,
 }
 
 #[async_trait]
 impl ZoneReader for Pages {
-    fn soa(&self) -> (&crate::domain::dns::name::Name, &RrSet) {
+    fn soa(&self) -> (&ordain_domain::dns::name::Name, &RrSet) {
         (&self.origin, &self.soa)
     }
 

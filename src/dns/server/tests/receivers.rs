@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use nix::sys::socket::{setsockopt, sockopt};
+use ordain_config::Settings;
 use serde_json::json;
 use socket2::{Domain, Socket, Type};
 
 use super::*;
-use crate::config::Settings;
 
 /// So many that the kernel leaves none of three sockets without a client.
 const CLIENTS: usize = 100;

@@ -1,13 +1,13 @@
 //! TSIG between our client and server.
 
 use futures::FutureExt as _;
+use ordain_domain::ids::{ProjectId, UpdateKeyId};
+use ordain_domain::zone::update::Update;
+use ordain_runtime::sync::fair_limit::Permit;
 use tokio::sync::mpsc;
 
 use super::*;
 use crate::dns::update::Failure;
-use crate::domain::ids::{ProjectId, UpdateKeyId};
-use crate::domain::zone::update::Update;
-use crate::sync::fair_limit::Permit;
 
 /// A backing with fixed keys.
 struct Ring(Arc<Keyring>);

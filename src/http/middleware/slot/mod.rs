@@ -16,14 +16,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt as _;
+use ordain_domain::auth::identity::Identity;
+use ordain_runtime::sync::fair_limit::Permit;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connections::{CHECK_INTERVAL, Connection};
 use super::kind::{Class, Kind};
 use super::shares::Shares;
-use crate::domain::auth::identity::Identity;
-use crate::sync::fair_limit::Permit;
 use crate::transport::{Cx, Fault, FaultCode};
 
 const TOO_MANY: &str = "The project has too many requests in progress; retry later";

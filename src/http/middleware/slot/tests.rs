@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::poll;
+use ordain_domain::ids::ProjectId;
 use tokio::sync::oneshot;
 use tokio::task::unconstrained;
 use tokio::time::timeout;
 
 use super::*;
-use crate::domain::ids::ProjectId;
 use crate::http::middleware::shares::MAX_ADMITTED;
 
 fn of(user: &str) -> Cx {

@@ -4,15 +4,15 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
+use ordain_domain::zone::changeset::{Applied, Item, Step, Subject};
+use ordain_domain::zone::generation::Generation;
 use serde_json::{Map, Value};
 
 use crate::actors::central::api::changes::{ApplyChangeset, RollbackZone};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
-use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
-use crate::domain::zone::generation::Generation;
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Field, FieldSet, field, list, name_at, put};

@@ -6,6 +6,10 @@ pub(crate) mod body;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::zone::changeset::{Applied, ItemOutcome};
+use ordain_domain::zone::edit_id::EditId;
+use ordain_domain::zone::generation::Generation;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -14,10 +18,6 @@ use super::warnings::{self, WarningView};
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo};
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::changeset::{Applied, ItemOutcome};
-use crate::domain::zone::edit_id::EditId;
-use crate::domain::zone::generation::Generation;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;

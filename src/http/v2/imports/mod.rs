@@ -6,14 +6,19 @@
 mod json_body;
 mod upload;
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{Body, Count, Operation, Parameter, TaskStatusSchema, link_properties};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::hostname::parse_zone_name;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::{Findings, Report};
+use ordain_domain::dnssec::Denial;
+use ordain_domain::ids::{ProjectId, TaskId, ZoneId};
+use ordain_domain::page::{PlainSortKey, TaskFilter};
+use ordain_domain::zone::task::{Task, TaskKind, TaskStatus};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use self::upload::Upload;
@@ -23,19 +28,14 @@ use super::zones::dnssec_body::{self, GivenKey};
 use super::{HandlerResult, get_not_found, is_forced, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::hostname::parse_zone_name;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::{Findings, Report};
-use crate::domain::dnssec::Denial;
-use crate::domain::ids::{ProjectId, TaskId, ZoneId};
-use crate::domain::page::{PlainSortKey, TaskFilter};
-use crate::domain::zone::task::{Task, TaskKind, TaskStatus};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{Streamed, unsupported};
 use crate::http::extract::path_id::{self, ImportPath, ZoneImportPath};
 use crate::http::extract::value::printed;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, Parameter, TaskStatusSchema, link_properties};
+use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/zones/tasks/imports";

@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::{explain_nul, is_utf16};
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::TaskId;
+use ordain_domain::zone::task::Task;
 
 use crate::actors::central::api::imports::{AddImportPart, DiscardUpload, StartImport};
 use crate::actors::central::api::parent::ForceImport;
 use crate::actors::central::api::signing::StartSignedImport;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::{explain_nul, is_utf16};
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::TaskId;
-use crate::domain::zone::task::Task;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 

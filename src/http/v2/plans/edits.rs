@@ -1,6 +1,13 @@
 //! `/v2/zones/{zone_id}/plans`: the change set that merges a snippet, replaces a value, copies the zone or undoes a change.
 
 use actix_web::HttpResponse;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::file_plan::edits::snippet::{Correction, Input};
+use ordain_domain::zone::file_plan::{Current, Limits, edits};
+use ordain_domain::zone::mention::Mention;
+use ordain_domain::zone::ownership::Editor;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -9,13 +16,6 @@ use super::undo::UndoEdit;
 use super::view::View;
 use super::{blocking, load};
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::zone::Zone;
-use crate::domain::zone::file_plan::edits::snippet::{Correction, Input};
-use crate::domain::zone::file_plan::{Current, Limits, edits};
-use crate::domain::zone::mention::Mention;
-use crate::domain::zone::ownership::Editor;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;

@@ -2,20 +2,20 @@
 //!
 //! The pages are not one snapshot. A plan therefore names the version of each recordset that it changes.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::page::{
+    Direction, PageRequest, RecordsetFilter, RecordsetSortKey, ZoneFilter, ZoneSortKey,
+};
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain_domain::zone::file_plan::Current;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, ZoneKind};
 use uuid::Uuid;
 
 use crate::actors::central::api::details::FindBoundedPage;
 use crate::actors::central::api::details::GetZoneQuotas;
 use crate::actors::central::api::recordsets::FindRecordsets;
 use crate::actors::central::api::zones::FindZones;
-use crate::domain::dns::name::Name;
-use crate::domain::page::{
-    Direction, PageRequest, RecordsetFilter, RecordsetSortKey, ZoneFilter, ZoneSortKey,
-};
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
-use crate::domain::zone::file_plan::Current;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{Zone, ZoneKind};
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::transport::Fault;

@@ -3,16 +3,16 @@
 //! No index knows every spelling, so each request reads one page of the ordinary list of recordsets.
 
 use actix_web::HttpResponse;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::page::{PageRequest, RecordsetFilter, RecordsetSortKey};
+use ordain_domain::zone::mention::{Match, Mention};
+use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{blocking, load};
 use crate::actors::central::api::recordsets::FindRecordsets;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::page::{PageRequest, RecordsetFilter, RecordsetSortKey};
-use crate::domain::zone::mention::{Match, Mention};
-use crate::domain::zone::recordset::Recordset;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::paging::{check_filters, unsorted_page};

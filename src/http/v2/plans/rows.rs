@@ -1,12 +1,11 @@
 //! The API representation of the rows that a merge has found in its text, and of a user's corrections to them.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::Finding;
+use ordain_domain::zone::file_plan::Plan;
+use ordain_domain::zone::file_plan::edits::snippet::{self, Correction, Fields, Input};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::Finding;
-use crate::domain::zone::file_plan::Plan;
-use crate::domain::zone::file_plan::edits::snippet::{self, Correction, Fields, Input};
 
 /// Replaces the row that starts in `line`. The fields are written as in a table.
 #[derive(Deserialize, JsonSchema)]

@@ -1,14 +1,14 @@
 //! Finds the change that an undo reverses.
 
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::activity::{OriginFilter, Selection};
+use ordain_domain::zone::edit_id::EditId;
+use ordain_domain::zone::file_plan::edits::Undo;
+use ordain_domain::zone::generation::Generation;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::actors::central::api::activity::FindChangesByOrigin;
-use crate::domain::zone::Zone;
-use crate::domain::zone::activity::{OriginFilter, Selection};
-use crate::domain::zone::edit_id::EditId;
-use crate::domain::zone::file_plan::edits::Undo;
-use crate::domain::zone::generation::Generation;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::v2::activity::edit_id;

@@ -2,21 +2,21 @@
 //!
 //! Invariant: a plan has a change set only if all of it fits into one request.
 
+use ordain_domain::dns::hostname::parse_owner;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::changeset::{Step, fitting};
+use ordain_domain::zone::file_plan::{Difference, Limits, Plan};
+use ordain_domain::zone::record_rules::{Held, check_records};
+use ordain_domain::zone::recordset_rules::{check_creatable, check_owner};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::domain::dns::hostname::parse_owner;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::changeset::{Step, fitting};
-use crate::domain::zone::file_plan::{Difference, Limits, Plan};
-use crate::domain::zone::record_rules::{Held, check_records};
-use crate::domain::zone::recordset_rules::{check_creatable, check_owner};
 use crate::http::openapi::{NewChangesetSchema, StepSchema};
 use crate::http::v2::imports::{FindingView, findings};
 

@@ -2,16 +2,16 @@
 //!
 //! Invariant: a page costs one read of its zone and two policy decisions, however many recordsets it has.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::auth::policy::{Decision, Target};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::ownership::{Editor, Operation, Verdict};
+use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::auth::policy::Rule;
-use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::ownership::{Editor, Operation, Verdict};
-use crate::domain::zone::recordset::Recordset;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 

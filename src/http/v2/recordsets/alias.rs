@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::zone::alias::refresh::Status;
+use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::aliases::GetAliasStatuses;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
-use crate::domain::zone::alias::refresh::Status;
-use crate::domain::zone::recordset::Recordset;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::timestamp::ApiTime;

@@ -3,21 +3,21 @@
 //! Every returned record is valid for its type. Up to 100 invalid records are reported together, by their index in the
 //! request.
 
+use ordain_domain::dns::hostname::{MAX_TEXT, parse_owner};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::{Flaw, RData};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::violation::{ValidatorValue, Violation};
+use ordain_domain::zone::changeset::Step;
+use ordain_domain::zone::record_rules::{Held, check_records};
+use ordain_domain::zone::recordset::{Recordset, RecordsetChanges};
+use ordain_domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use serde_json::Value;
 
 use super::view::RecordsetView;
 use crate::actors::central::api::recordsets::CreateRecordset;
-use crate::domain::dns::hostname::{MAX_TEXT, parse_owner};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Flaw, RData};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::violation::{ValidatorValue, Violation};
-use crate::domain::zone::changeset::Step;
-use crate::domain::zone::record_rules::{Held, check_records};
-use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
-use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Access, FieldSet, Input, field, list, name_at, put};

@@ -7,13 +7,17 @@ mod alias;
 pub(crate) mod body;
 pub(crate) mod view;
 
-use crate::http::openapi::{self, Body, Operation, Parameter};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
 use std::fmt;
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{BoundedPage, RecordsetFilter, RecordsetSortKey, is_large};
+use ordain_domain::zone::ownership::{self, Editor, Verdict};
+use ordain_domain::zone::recordset::Recordset;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use self::access::Access;
@@ -25,12 +29,6 @@ use crate::actors::central::api::recordsets::{
 };
 use crate::actors::central::api::warnings::GetZoneWarnings;
 use crate::actors::central::api::zones::GetZone;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{BoundedPage, RecordsetFilter, RecordsetSortKey, is_large};
-use crate::domain::zone::ownership::{self, Editor, Verdict};
-use crate::domain::zone::recordset::Recordset;
 use crate::http::context::{AnyCtx, Ctx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
@@ -38,6 +36,8 @@ use crate::http::extract::body::Object;
 use crate::http::extract::paging::{Count, List, check_filters, page};
 use crate::http::extract::path_id::{self, LoneRecordsetPath, RecordsetPath, ZonePath};
 use crate::http::middleware::kind::Kind;
+use crate::http::openapi::{self, Body, Operation, Parameter};
+use crate::http::routes::Routes;
 use crate::transport::Fault;
 
 const SORT_KEYS: [(&str, RecordsetSortKey); 7] = [

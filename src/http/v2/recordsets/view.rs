@@ -1,18 +1,17 @@
 //! The API representation of a recordset. Only these fields are exposed, in declaration order.
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{ActionSchema, RecordTypeSchema, StatusSchema};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{ProjectId, RecordsetId, ZoneId};
+use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
-
 use serde::Serialize;
 
 use super::access::AccessView;
 use super::alias::AliasView;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::zone::recordset::Recordset;
 use crate::http::error::Printed;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{ActionSchema, RecordTypeSchema, StatusSchema};
 use crate::http::timestamp::ApiTime;
 
 /// A recordset: all records with the same name and type.

@@ -2,6 +2,12 @@
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, HttpResponseBuilder};
+use ordain_domain::dns::hostname::{MAX_TEXT, parse_domain};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::SoaTimers;
+use ordain_domain::zone::extra_ns::MAX_EXTRA_NS;
+use ordain_domain::zone::timers::{Bounds, TimerChanges, TimerLimits};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -9,12 +15,6 @@ use serde_json::Value;
 use crate::actors::central::api::apex::{
     GetZoneNs, GetZoneSoa, UpdateZoneNs, UpdateZoneSoa, ZoneNs, ZoneSoa,
 };
-use crate::domain::dns::hostname::{MAX_TEXT, parse_domain};
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::SoaTimers;
-use crate::domain::zone::extra_ns::MAX_EXTRA_NS;
-use crate::domain::zone::timers::{Bounds, TimerChanges, TimerLimits};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;

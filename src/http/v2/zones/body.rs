@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::hostname::{MAX_TEXT, check_email, parse_zone_name};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::PoolId;
+use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
+use ordain_domain::zone::{Zone, ZoneChanges, ZoneKind};
 use serde_json::Value;
 
 use super::view::ZoneView;
 use crate::actors::central::api::zones::CreateZone;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::hostname::{MAX_TEXT, check_email, parse_zone_name};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::PoolId;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Access, Field, FieldSet, Input, field, list, name_at, put};

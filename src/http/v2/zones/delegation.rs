@@ -1,12 +1,12 @@
 //! `/v2/zones/{zone_id}/delegation` and `/v2/delegation`: what the parent zone publishes.
 
 use actix_web::HttpResponse;
+use ordain_domain::dnssec::usable_ds;
+use ordain_domain::zone::parent::{Parent, State, Verdict};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::parent::CheckDelegation;
-use crate::domain::dnssec::usable_ds;
-use crate::domain::zone::parent::{Parent, State, Verdict};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;

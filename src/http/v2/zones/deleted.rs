@@ -1,14 +1,14 @@
 //! `/v2/deleted_zones` and `/v2/zones/{zone_id}/tasks/undelete`: zones that are deleted and not yet purged.
 
 use actix_web::HttpResponse;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::zone::deleted::DeletedZone;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::view::ZoneView;
 use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
 use crate::actors::central::api::parent::ForceUndeleteZone;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::zone::deleted::DeletedZone;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ZonePath;

@@ -1,9 +1,10 @@
 //! `/v2/zones/{zone_id}/dnssec`: signing, key rollovers and the DS records for the parent zone.
 
-use std::borrow::Cow;
-
 use actix_web::HttpResponse;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use ordain_domain::ids::ZoneId;
+use schemars::JsonSchema;
 use serde::Serialize;
 use uuid::Uuid;
 
@@ -12,9 +13,6 @@ use crate::actors::central::api::details::SigningState;
 use crate::actors::central::api::dnssec::{Awaited, KeyStatus};
 use crate::actors::central::api::parent::{ChangeSigningAtStep, ForceKeyLoss, NamedStep};
 use crate::actors::central::api::signing::{ChangeSigning, ConfirmKeyLoss, GetSigning, Request, Signing};
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
-use crate::domain::ids::ZoneId;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{MaybeObject, Object};
@@ -31,27 +29,6 @@ const ROLLOVER_FIELDS: FieldSet<Option<Role>> = FieldSet {
     read_only: &[],
     fields: &[field("role").set(|to, input| put(to, choice(input, Role::NAMES, Role::from_text)))],
 };
-
-macro_rules! enum_schemas {
-    ($($name:ident)+) => {$(
-        impl JsonSchema for $name {
-            fn inline_schema() -> bool {
-                true
-            }
-
-            fn schema_name() -> Cow<'static, str> {
-                stringify!($name).into()
-            }
-
-            fn json_schema(_: &mut SchemaGenerator) -> Schema {
-                let title = concat!("Dnssec", stringify!($name));
-                json_schema!({"title": title, "type": "string", "enum": Self::NAMES})
-            }
-        }
-    )+};
-}
-
-enum_schemas!(Denial Algorithm Scheme Role);
 
 pub(super) fn routes(routes: &mut Routes) {
     routes

@@ -2,13 +2,13 @@
 //!
 //! Invariant: no error quotes a value, which may be a private key.
 
+use ordain_domain::dnssec::key::Secret;
+use ordain_domain::dnssec::move_in::{Choices, KeyFiles};
+use ordain_domain::dnssec::{Algorithm, Denial, Scheme};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::domain::dnssec::key::Secret;
-use crate::domain::dnssec::move_in::{Choices, KeyFiles};
-use crate::domain::dnssec::{Algorithm, Denial, Scheme};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};

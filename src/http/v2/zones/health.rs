@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::parent::{GetZoneHealth, ZoneHealth};
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::http::timestamp::ApiTime;

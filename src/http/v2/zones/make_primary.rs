@@ -1,13 +1,13 @@
 //! `/v2/zones/{zone_id}/tasks/make_primary`: turns a secondary zone into a primary one.
 
 use actix_web::HttpResponse;
+use ordain_domain::dnssec::move_in::Choices;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::dnssec_body;
 use super::view::ZoneView;
 use crate::actors::central::api::make_primary::MakeZonePrimary;
-use crate::domain::dnssec::move_in::Choices;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::body::{MaybeObject, Object};

@@ -15,15 +15,14 @@ pub(crate) mod tasks;
 pub(super) mod update_keys;
 pub(crate) mod view;
 
-use crate::http::link::Link;
-use crate::http::openapi::{self, Body, Operation, Parameter};
-use crate::http::routes::Routes;
-use schemars::JsonSchema;
-
 use std::collections::HashMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use ordain_domain::page::{ZoneFilter, ZoneSortKey};
+use ordain_domain::zone::status::Status;
+use ordain_domain::zone::{Zone, ZoneKind};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use self::view::ZoneView;
@@ -33,14 +32,14 @@ use crate::actors::central::api::details::FindSigningStates;
 use crate::actors::central::api::parent::ForceCreateZone;
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
-use crate::domain::page::{ZoneFilter, ZoneSortKey};
-use crate::domain::zone::status::Status;
-use crate::domain::zone::{Zone, ZoneKind};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::paging::{check_filters, page};
 use crate::http::extract::path_id::ZonePath;
+use crate::http::link::Link;
+use crate::http::openapi::{self, Body, Operation, Parameter};
+use crate::http::routes::Routes;
 
 const SORT_KEYS: [(&str, ZoneSortKey); 8] = [
     ("created_at", ZoneSortKey::CreatedAt),

@@ -1,16 +1,16 @@
 //! `/v2/zones/{zone_id}/nameservers/status`: the state of a zone on each of its name servers.
 
 use actix_web::HttpResponse;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::threshold::Answer as Polled;
+use ordain_domain::zone::generation::Generation;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::actors::central::api::propagation::ServerStatus;
 use crate::actors::central::api::zone_status::{GetZoneStatus, ZoneStatus};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer as Polled;
-use crate::domain::zone::generation::Generation;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::path_id::ZonePath;

@@ -1,19 +1,19 @@
 //! `/v2/zones/{zone_id}/tasks/…`: zone actions that create no task resource (abandon, xfr and pool move).
 
-use crate::http::openapi::{Body, Operation, Parameter};
-use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
+use ordain_domain::ids::PoolId;
 use schemars::JsonSchema;
 use serde_json::Value;
 
 use super::body;
 use crate::actors::central::api::zones::{AbandonZone, GetZone, MoveZone, XfrZone};
-use crate::domain::ids::PoolId;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::path_id::ZonePath;
+use crate::http::openapi::{Body, Operation, Parameter};
+use crate::http::routes::Routes;
 use crate::http::v2::{HandlerResult, id_is_missing, method_not_allowed, no_such_path};
 
 pub(crate) fn routes(routes: &mut Routes) {

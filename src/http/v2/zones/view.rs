@@ -1,18 +1,18 @@
 //! The API representation of a zone. Only these fields are exposed, in declaration order.
 
-use crate::http::link::{Link, Links};
-use crate::http::openapi::{ActionSchema, Hosts, StatusSchema, ZoneKindSchema};
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::zone::Zone;
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
 use super::dnssec::Summary;
 use super::health::HealthView;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::zone::Zone;
 use crate::http::error::Printed;
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{ActionSchema, Hosts, StatusSchema, ZoneKindSchema};
 use crate::http::timestamp::ApiTime;
 
 /// A DNS zone.

@@ -16,11 +16,11 @@ use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicPublishOptions, ConfirmSelectOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Confirmation};
+use ordain_runtime::sync::backoff::Backoff;
 use tokio::time::{Instant, sleep_until};
 
 use super::queues::{Session, bounded, permitted, short};
 use super::{MAX_RETRY_TIME, RETRY_DELAYS};
-use crate::sync::backoff::Backoff;
 
 /// Maximum characters of a reason. Headers must fit into one frame.
 const MAX_REASON_LEN: usize = 800;

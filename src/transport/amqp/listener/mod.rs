@@ -17,13 +17,13 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use lapin::{Connection, ConnectionProperties};
+use ordain_config::{AmqpConfig, BrokerUrl, SinkConfig};
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::backoff::{Backoff, jitter};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::tls;
-use crate::config::{AmqpConfig, BrokerUrl, SinkConfig};
-use crate::health::Condition;
-use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::Fault;
 
 const RETRY_DELAYS: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));

@@ -1,11 +1,11 @@
 //! Hands one batch of messages to the receiver, and retries until it has taken them all.
 
+use ordain_runtime::health::Condition;
+use ordain_runtime::sync::backoff::jitter;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{MAX_RETRY_TIME, RETRY_DELAYS, Receiver};
-use crate::health::Condition;
-use crate::sync::backoff::jitter;
 
 /// Offers `bodies` in order until the receiver has taken them all, and returns for each the reason to dead-letter it,
 /// if any. Returns `None` after `stop`.

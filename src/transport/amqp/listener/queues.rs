@@ -13,11 +13,11 @@ use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptio
 use lapin::protocol::AMQPSoftError;
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{Channel, Connection, ExchangeKind};
+use ordain_config::{DeclareExchanges, SinkConfig};
+use ordain_runtime::sync::backoff::Backoff;
 use tokio::time::{sleep, timeout};
 
 use super::Listener;
-use crate::config::{DeclareExchanges, SinkConfig};
-use crate::sync::backoff::Backoff;
 use crate::transport::amqp::topology::{is, is_not_found};
 
 /// Timeout for one operation on the broker.

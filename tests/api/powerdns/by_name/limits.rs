@@ -1,7 +1,7 @@
 //! The size limits of the PowerDNS API. Large zones and lists are made in the database, which is much faster.
 
-use ordain::store::Mode;
 use ordain::testing::{Failure, run};
+use ordain_store::Mode;
 use serde_json::{Value, json};
 
 use super::{ORIGIN, TwoPools, WWW, ZONE, patch, records};

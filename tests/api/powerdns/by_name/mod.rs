@@ -3,8 +3,8 @@
 
 mod limits;
 
-use ordain::config::{AuthStrategy, SchedulerFilter, Settings};
 use ordain::testing::{ApiClient, Failure, RecordType, Spec, World, run};
+use ordain_config::{AuthStrategy, SchedulerFilter, Settings};
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

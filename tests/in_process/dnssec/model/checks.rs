@@ -1,8 +1,8 @@
 //! What must hold once the zones have settled, and owners who do what the API tells them.
 
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::zone::recordset::Recordset;
 use ordain::testing::Failure;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::recordset::Recordset;
 use serde_json::Value;
 
 use super::Model;

@@ -19,8 +19,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordain::domain::zone::recordset::Recordset;
 use ordain::testing::{Failure, run};
+use ordain_domain::zone::recordset::Recordset;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordain::store::{Mode, backup_sqlite};
 use ordain::testing::Failure;
+use ordain_store::{Mode, backup_sqlite};
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use rusqlite::{Connection, MAIN_DB};

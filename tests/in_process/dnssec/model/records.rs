@@ -1,11 +1,11 @@
 //! Random changes of recordsets, mostly at the names of zones, by single calls, change sets and dynamic updates.
 
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::ttl::Ttl;
-use ordain::domain::dns::zonefile::read_stored;
-use ordain::domain::zone::recordset::Recordset;
-use ordain::domain::zone::update::Operation;
 use ordain::testing::Failure;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::update::Operation;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Changes of recordsets by `ordain zone apply` and by clients of the PowerDNS API.
 
-use ordain::domain::zone::recordset::Recordset;
 use ordain::testing::Failure;
+use ordain_domain::zone::recordset::Recordset;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;

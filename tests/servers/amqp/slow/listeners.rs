@@ -6,8 +6,8 @@ use std::process::Stdio;
 use lapin::options::{ExchangeDeclareOptions, ExchangeDeleteOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ConnectionProperties, ExchangeKind};
-use ordain::config::{AmqpConfig, BrokerUrl, Settings};
-use ordain::transport::amqp::{Destination, Notifier, Outgoing, QueueKind};
+use ordain::internal::transport::amqp::{Destination, Notifier, Outgoing, QueueKind};
+use ordain_config::{AmqpConfig, BrokerUrl, Settings};
 use serde_json::json;
 
 use crate::support::oslo::oslo;

@@ -3,12 +3,12 @@
 use lapin::options::QueueDeclareOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Connection, ConnectionProperties};
-use ordain::config::Settings;
+use ordain::internal::transport::probe::PassGate;
 use ordain::transport::run_threaded;
-use ordain::transport::suite::patient;
-use ordain::transport::suite::probe::PassGate;
+use ordain_config::Settings;
 
 use crate::amqp::instance_churn::{drain, mount, node_at, probe};
+use crate::suites::transport::patient;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::wait::until;
 

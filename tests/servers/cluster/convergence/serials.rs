@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
-use ordain::domain::dns::host_port::HostPort;
-use ordain::domain::dns::name::Name;
+use ordain::internal::dns::client::{PollAnswer, SocketExchange, poll_serial};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
 
 const PAUSE: Duration = Duration::from_millis(10);
 const POLL_TIMEOUT: Duration = Duration::from_millis(300);

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use ordain::store::Store;
+use ordain_store::Store;
 use tokio::time::Instant;
 
 use crate::compat::interrupted::{Database, FIXTURE_VERSION, LAST_NON_ATOMIC_VERSION};

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
-use ordain::domain::dns::name::Name;
-use ordain::domain::ids::ZoneId;
-use ordain::testing::driver_suite::{self, Fixture, Masters};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
 use serde_json::Value;
 
 use super::driver_for;
+use crate::suites::drivers::{self, Fixture, Masters};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::version_1;
@@ -97,7 +97,7 @@ impl Fixture for Real {
 
 async fn conforms(product: Product) {
     let real = Real::start(product);
-    driver_suite::check(&real).await.unwrap_or_else(|error| panic!("{error}\n{}", real.server.log()));
+    drivers::check(&real).await.unwrap_or_else(|error| panic!("{error}\n{}", real.server.log()));
     assert!(real.deletions().await > 0, "deletions are not counted:\n{}", real.server.log());
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
-use ordain::domain::ids::{ProjectId, ZoneId};
+use ordain_domain::ids::{ProjectId, ZoneId};
 use serde_json::{Value, json};
 
 use super::driver_for;

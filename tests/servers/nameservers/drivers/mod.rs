@@ -11,8 +11,8 @@ mod slow_apis;
 use std::sync::Arc;
 
 use ordain::actors::worker::backends::{Backend, Backends};
-use ordain::clock::Clock;
-use ordain::deployment::read_pools;
+use ordain::internal::deployment::read_pools;
+use ordain_runtime::clock::Clock;
 use serde_json::{Value, json};
 
 /// Builds the driver for one entry of a pool file's `targets`.

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
 use ordain::actors::worker::backends::{Backend, ZoneSpec};
-use ordain::domain::dns::name::Name;
-use ordain::domain::ids::ZoneId;
-use ordain::remote::http::{HttpClient, HttpRequest};
-use ordain::testing::driver_suite::{self, Fixture, Masters};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_remote::http::{HttpClient, HttpRequest};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::driver_for;
+use crate::suites::drivers::{self, Fixture, Masters};
 use crate::support::client::Client as _;
 use crate::support::dns::answer;
 use crate::support::nameserver::snippet;
@@ -133,7 +133,7 @@ impl Fixture for Fake {
 /// Runs the suite, and checks that wrong credentials and an unknown certificate are reported without the secret.
 async fn conforms(driver: &'static str) {
     let fake = Fake::start(driver);
-    driver_suite::check(&fake).await.unwrap();
+    drivers::check(&fake).await.unwrap();
     let zone = ZoneSpec { id: ZoneId::random(), name: "refused.example.".parse().unwrap() };
 
     let wrong = fake.target(fake.at).to_string().replace("replace-this-secret", "hunter2");

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordain::actors::worker::backends::{Effect, ZoneSpec};
-use ordain::domain::ids::ZoneId;
+use ordain_domain::ids::ZoneId;
 use serde_json::{Value, json};
 
 use super::driver_for;

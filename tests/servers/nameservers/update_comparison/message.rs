@@ -8,12 +8,12 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::sync::Arc;
 
-use ordain::clock::Clock;
-use ordain::dns::tsig::{Key, SignedBy};
-use ordain::domain::dns::name::Name;
-use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::tsig_key::TsigAlgorithm;
-use ordain::domain::dns::zonefile::read_stored;
+use ordain::internal::dns::tsig::{Key, SignedBy};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::tsig_key::TsigAlgorithm;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_runtime::clock::Clock;
 
 use crate::support::bind::KEY_NAME;
 use crate::support::dnssec::ORIGIN;

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use ordain::store::Store;
+use ordain_store::Store;
 use serde_json::json;
 
 use crate::support::client::Client as _;

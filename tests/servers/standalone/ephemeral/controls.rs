@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::executor::block_on;
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
 use ordain::testing::{Publishing, SharedWorld, Spec, Status, conforms};
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 
 use super::{Dev, SOA, address};
@@ -212,7 +212,7 @@ impl Subject {
     }
 
     fn token_for_a_day(&self) -> Scoped<SocketAddr> {
-        let expiry = ordain::clock::Clock::system().now().plus(Duration::from_secs(DAY));
+        let expiry = ordain_runtime::clock::Clock::system().now().plus(Duration::from_secs(DAY));
         let expiry = jiff::Timestamp::from_second(expiry.seconds()).unwrap().to_string();
         let token = self.client().post("/v2/tokens", json!({"name": "short", "expires_at": expiry})).is(201);
         self.api.with_token(token["token"].as_str().unwrap())

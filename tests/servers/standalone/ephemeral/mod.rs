@@ -9,7 +9,7 @@ use std::os::unix::fs::symlink;
 use std::process::{Child, Command};
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::Value;
 use tempfile::TempDir;
 

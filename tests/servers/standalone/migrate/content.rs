@@ -1,7 +1,7 @@
 //! What the API and DNS show after a migration.
 
 use hickory_proto::rr::RecordType;
-use ordain::store::Store;
+use ordain_store::Store;
 use serde_json::{Value, json};
 
 use super::{Move, SERIAL, alpha, assert_lines, id};

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ordain::store::{Row, Store, Vault};
+use ordain_store::{Row, Store, Vault};
 use serde_json::json;
 
 use crate::support::client::Client as _;

@@ -1,10 +1,10 @@
 //! Of the processes that bring different keys to a database at the same time, one wins.
 
 use futures::future::join_all;
-use ordain::store::Store;
-use ordain::store::suite::shorthands::seal_all;
+use ordain_store::Store;
 
 use super::{MAIN, NEW, SealedDatabase, WRONG, vault};
+use crate::suites::store::shorthands::seal_all;
 
 async fn race(site: SealedDatabase) {
     let mut stores = Vec::new();

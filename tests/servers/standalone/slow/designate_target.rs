@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpStream};
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 
 use crate::support::client::Client as _;

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// How far the provider's clock may be behind.
 const CLOCK_TOLERANCE_SECONDS: f64 = 60.0;
@@ -24,20 +24,20 @@ const NAME_CLAIMS: [&str; 4] = ["preferred_username", "email", "name", "sub"];
 
 /// The payload of an ID token, or a userinfo response.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Claims(Map<String, Value>);
+pub struct Claims(Map<String, Value>);
 
 /// What an ID token must say.
 #[derive(Debug)]
-pub(crate) struct Expected<'a> {
-    pub(crate) issuer: &'a str,
-    pub(crate) client_id: &'a str,
-    pub(crate) nonce: &'a str,
-    pub(crate) now: Timestamp,
+pub struct Expected<'a> {
+    pub issuer: &'a str,
+    pub client_id: &'a str,
+    pub nonce: &'a str,
+    pub now: Timestamp,
 }
 
 /// Why claims do not identify a user. The texts are for the person who signs in.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ClaimError {
+pub enum ClaimError {
     #[error("The ID token has the issuer {0}, which differs from [auth.oidc] issuer")]
     Issuer(Value),
     #[error("The ID token has the audience {0}, which does not include [auth.oidc] client_id")]
@@ -65,18 +65,18 @@ pub(crate) enum ClaimError {
 
 /// A user whom the provider has authenticated.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct User {
+pub struct User {
     /// `ISSUER#SUBJECT`. A subject is unique only for its issuer.
-    pub(crate) id: String,
+    pub id: String,
     /// For display only: names and e-mail addresses change, and may be unverified.
-    pub(crate) name: String,
+    pub name: String,
     /// `None` if the provider did not send the claim.
-    pub(crate) groups: Option<BTreeSet<String>>,
+    pub groups: Option<BTreeSet<String>>,
 }
 
 impl Claims {
     /// Reads the payload of an unencrypted JWT.
-    pub(crate) fn from_jwt(jwt: &[u8]) -> Option<Self> {
+    pub fn from_jwt(jwt: &[u8]) -> Option<Self> {
         let [_header, payload, _signature] = jwt.split(|byte| *byte == b'.').collect::<Vec<_>>()[..] else {
             return None;
         };
@@ -84,7 +84,7 @@ impl Claims {
     }
 
     /// Checks that this ID token is current, and was issued for this client and this sign-in.
-    pub(crate) fn check(&self, expected: &Expected<'_>) -> Result<(), ClaimError> {
+    pub fn check(&self, expected: &Expected<'_>) -> Result<(), ClaimError> {
         let (issuer, audience, party) = (self.get("iss"), self.get("aud"), self.get("azp"));
         if issuer != expected.issuer {
             return Err(ClaimError::Issuer(issuer.clone()));
@@ -110,12 +110,12 @@ impl Claims {
         Ok(())
     }
 
-    pub(crate) fn has(&self, path: &str) -> bool {
+    pub fn has(&self, path: &str) -> bool {
         find(&self.0, path).is_some()
     }
 
     /// Reads the user from this checked ID token. Providers put the groups there, in `userinfo`, or in both.
-    pub(crate) fn user(&self, userinfo: Option<&Self>, groups_claim: &str) -> Result<User, ClaimError> {
+    pub fn user(&self, userinfo: Option<&Self>, groups_claim: &str) -> Result<User, ClaimError> {
         let subject = self.get("sub").as_str().unwrap_or_default();
         if !(1..=MAX_SUBJECT_BYTES).contains(&subject.len()) || subject.contains(char::is_control) {
             return Err(ClaimError::Subject);

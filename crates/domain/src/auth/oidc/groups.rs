@@ -8,27 +8,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 /// The API accepts no longer project id for shares, transfers and pools.
-pub(crate) const MAX_PROJECT_CHARS: usize = 36;
+pub const MAX_PROJECT_CHARS: usize = 36;
 /// The first is the role of a pattern without `{role}`.
 const PATTERN_ROLES: [&str; 2] = ["member", "reader"];
 
 /// Gives the members of one group roles in one project.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct GroupMapping {
-    pub(crate) group: String,
-    pub(crate) project: String,
-    pub(crate) roles: Vec<String>,
+pub struct GroupMapping {
+    pub group: String,
+    pub project: String,
+    pub roles: Vec<String>,
 }
 
 /// Whether `pattern` has `{project}` once, `{role}` at most once, and no other braces.
-pub(crate) fn is_pattern(pattern: &str) -> bool {
+pub fn is_pattern(pattern: &str) -> bool {
     let rest = pattern.replacen("{project}", "-", 1).replacen("{role}", "-", 1);
     pattern.contains("{project}") && !rest.contains(['{', '}'])
 }
 
 /// Returns the roles in each project. The pattern applies to the groups that `listed` does not name.
-pub(crate) fn projects<'a>(
+pub fn projects<'a>(
     groups: &'a BTreeSet<String>,
     listed: &'a [GroupMapping],
     pattern: Option<&str>,

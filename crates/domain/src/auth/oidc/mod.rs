@@ -1,4 +1,4 @@
 //! The decisions of an OpenID Connect sign-in: who the user is, and which projects and roles follow.
 
-pub(crate) mod claims;
-pub(crate) mod groups;
+pub mod claims;
+pub mod groups;

@@ -9,8 +9,8 @@ use super::Policy;
 use super::parse::{Check, Subject, Value};
 use super::question::{Question, RemoteResult};
 use super::target::{Attribute, Target, bool_literal};
-use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::ids::ProjectId;
+use crate::auth::identity::{Identity, TokenScope};
+use crate::ids::ProjectId;
 
 /// The inputs of an evaluation, including the remote check results known so far.
 pub(super) struct EvalContext<'a> {

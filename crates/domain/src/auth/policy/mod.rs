@@ -13,17 +13,17 @@ mod target;
 
 use std::collections::BTreeMap;
 
+use eval::EvalContext;
 pub use in_force::PolicyInForce;
+use parse::Check;
 pub use parse::{ParseError, ParseErrorKind};
 pub use question::Question;
-pub(crate) use question::RemoteResult;
+pub use question::RemoteResult;
 pub use rules::{Rule, UnknownRule};
 pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
 use super::roles::STANDARD;
-use eval::EvalContext;
-use parse::Check;
 
 /// The number of rules that precede the operator's own.
 const BUILT_IN: usize = Rule::ALL.len();
@@ -117,7 +117,9 @@ impl Policy {
     ///
     /// # Errors
     /// Returns the first syntax error, unknown reference, cycle or unused rule.
-    pub fn with_overrides<K, V>(overrides: impl IntoIterator<Item = (K, V)>) -> Result<Self, PolicyError>
+    pub(crate) fn with_overrides<K, V>(
+        overrides: impl IntoIterator<Item = (K, V)>,
+    ) -> Result<Self, PolicyError>
     where
         K: AsRef<str>,
         V: AsRef<str>,
@@ -229,7 +231,7 @@ impl Policy {
     ///
     /// # Errors
     /// Returns the remote check that must be made first if `answers` has no result for it.
-    pub(crate) fn judge(
+    pub fn judge(
         &self,
         rule: Rule,
         caller: &Identity,

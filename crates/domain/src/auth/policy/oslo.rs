@@ -6,8 +6,8 @@
 use super::parse::{Check, Subject, Token, Value, expression, unquoted};
 use super::question::Template;
 use super::target::Attribute;
-use crate::domain::auth::api_token::USER_PREFIX;
-use crate::domain::ids::StaticTokenId;
+use crate::auth::api_token::USER_PREFIX;
+use crate::ids::StaticTokenId;
 
 /// Credentials that OpenStack services have, and that an [`super::Identity`] does not carry.
 #[rustfmt::skip]
@@ -159,8 +159,8 @@ fn value(mut text: &str) -> Result<Value, String> {
 #[cfg(test)]
 mod tests {
     use super::super::{Defaults, Policy, Rule, Target};
-    use crate::domain::auth::identity::Identity;
-    use crate::domain::ids::ProjectId;
+    use crate::auth::identity::Identity;
+    use crate::ids::ProjectId;
 
     /// Whether `get_zone` allows a member of the owning project, and the rules that have warnings.
     fn load(rules: &[(&str, &str)]) -> (bool, Vec<String>) {

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::parse::{ParseError, ParseErrorKind, error};
 use super::target::{Attribute, Target, bool_literal};
-use crate::domain::auth::identity::{Identity, TokenScope};
-use crate::domain::ids::ProjectId;
-use crate::domain::url;
+use crate::auth::identity::{Identity, TokenScope};
+use crate::ids::ProjectId;
+use crate::url;
 
 /// A URL template with placeholders for target attributes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub struct Question {
 }
 
 /// A policy server's response. `None` if it is neither true nor false, so that its negation grants nothing either.
-pub(crate) type RemoteResult = Option<bool>;
+pub type RemoteResult = Option<bool>;
 
 #[derive(Serialize)]
 struct Facts<'a> {

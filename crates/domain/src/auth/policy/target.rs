@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use crate::domain::ids::ProjectId;
+use crate::ids::ProjectId;
 
 /// The object of a policy check.
 #[derive(Debug, Clone, Copy, Default)]
@@ -75,7 +75,7 @@ pub enum Attribute {
 impl Attribute {
     /// Looks up an attribute by its name in the rule language.
     #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "project_id" | "tenant_id" => Self::ProjectId,
             "zone_id" => Self::ZoneId,

@@ -1,8 +1,8 @@
 //! Tests of the rule language, policy loading and the effective access of each persona.
 
 use super::*;
-use crate::domain::auth::identity::CallerFlags;
-use crate::domain::ids::ProjectId;
+use crate::auth::identity::CallerFlags;
+use crate::ids::ProjectId;
 
 fn caller(project: &str, roles: &[&str]) -> Identity {
     Identity {

@@ -57,7 +57,7 @@ pub enum IdnaError {
 ///
 /// # Errors
 /// Returns the first violation. The Bidi rule is checked last because it applies to the whole name.
-pub fn to_ascii(name: &str) -> Result<String, IdnaError> {
+pub(crate) fn to_ascii(name: &str) -> Result<String, IdnaError> {
     let mut ascii = String::with_capacity(name.len());
     let mut unicode = Vec::new();
     for (at, label) in name.split('.').enumerate() {

@@ -7,7 +7,7 @@ use super::error::Flaw;
 use super::fields::{Fields, canonical_number};
 use super::strings::{has_bare_quote, unescape, write_quoted};
 use super::wire::{Reader, write_string};
-use crate::domain::dns::hostname::{is_dot_atom, is_fqdn, is_label};
+use crate::dns::hostname::{is_dot_atom, is_fqdn, is_label};
 
 /// A certification authority authorization.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -2,7 +2,7 @@
 //! records are equal if and only if a signature covers them as one (RFC 3597, sections 6 and 7).
 
 /// Puts the names in record data into lower case, for the types that RFC 4034 lists in section 6.2.
-pub(crate) fn lower_names(kind: u16, data: &mut [u8]) {
+pub fn lower_names(kind: u16, data: &mut [u8]) {
     let length_at = |data: &[u8], at: usize| data.get(at).copied().map_or(0, usize::from);
     let (mut at, names) = match kind {
         // NS, MD, MF, CNAME, MB, MG, MR, PTR, DNAME
@@ -36,7 +36,7 @@ pub(crate) fn lower_names(kind: u16, data: &mut [u8]) {
 mod tests {
     use std::collections::HashSet;
 
-    use crate::domain::dns::zonefile::read_stored;
+    use crate::dns::zonefile::read_stored;
 
     #[test]
     fn case_is_ignored_only_for_the_types_of_rfc4034() {

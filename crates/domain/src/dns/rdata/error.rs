@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 /// Record data that is not valid for its type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error, Serialize, Deserialize)]

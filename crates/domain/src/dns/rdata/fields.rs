@@ -7,8 +7,8 @@ use std::str::FromStr;
 use super::encoding::{decode_base64, decode_hex};
 use super::error::Flaw;
 use super::strings::unescape;
-use crate::domain::dns::hostname;
-use crate::domain::dns::name::{Name, NameError};
+use crate::dns::hostname;
+use crate::dns::name::{Name, NameError};
 
 /// A whitespace- or quote-delimited zone file field, with escapes intact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl<'a> Fields<'a> {
 ///
 /// # Errors
 /// Fails like [`Name::parse`], including for a relative name without an origin.
-pub fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameError> {
+pub(crate) fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameError> {
     if !text.is_ascii() {
         return complete_name(&escape_non_ascii(text), origin);
     }

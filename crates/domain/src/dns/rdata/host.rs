@@ -6,7 +6,7 @@ use super::Data;
 use super::error::Flaw;
 use super::fields::{Fields, canonical_number, domain_or_root, number, split_exactly};
 use super::wire::Reader;
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// A mail exchanger. An exchange of `.` is a null MX: the domain accepts no mail (RFC 7505).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

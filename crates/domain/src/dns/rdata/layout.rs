@@ -7,10 +7,10 @@
 //! `RecordType` and `RData` have fixed layouts on the wire, so a new type is an `Other`, which the database stores as
 //! `TYPEnnn`.
 //!
-//! 1. Add its mnemonic to `src/domain/dns/record_type.rs`.
+//! 1. Add its mnemonic to `crates/domain/src/dns/record_type.rs`.
 //! 2. List its fields in this file, which derives the parser, the printer and the check of wire data. Describe its
 //!    syntax for errors in `validity.rs`.
-//! 3. Put any rule about its owner name in `src/domain/zone/recordset_rules.rs`, and any that only the API applies to
+//! 3. Put any rule about its owner name in `crates/domain/src/zone/recordset_rules.rs`, and any that only the API applies to
 //!    its data in `record_rules.rs`.
 //! 4. Add a line to `RECORDS` in `tests/servers/nameservers/imports.rs`, and the type to `docs/reference/record-types.md`.
 
@@ -23,7 +23,7 @@ use super::fields::{Fields, number};
 use super::strings::write_quoted;
 use super::wire::{Reader, write_string};
 use super::{cert, loc};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 /// One field, or a group of fields that depend on each other.
 #[derive(Debug, Clone, Copy)]

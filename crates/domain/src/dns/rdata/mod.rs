@@ -33,16 +33,13 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
-use self::wire::Reader;
-use super::name::Name;
-use super::record_type::RecordType;
-
 pub use self::caa::Caa;
-pub(crate) use self::case::lower_names;
+pub use self::case::lower_names;
 pub use self::cert::Cert;
 pub use self::digest::{Sshfp, Tlsa};
 pub use self::error::{Flaw, RDataError};
-pub use self::fields::{Field, Fields, complete_name, parse_seconds};
+pub(crate) use self::fields::complete_name;
+pub use self::fields::{Field, Fields, parse_seconds};
 pub use self::host::{Mx, Srv};
 pub(crate) use self::layout::type_bitmap;
 pub use self::naptr::Naptr;
@@ -52,10 +49,13 @@ pub(crate) use self::strings::unescape;
 pub use self::svc_param::SvcKey;
 pub use self::svcb::Svcb;
 pub use self::txt::Text;
+use self::wire::Reader;
+use super::name::Name;
+use super::record_type::RecordType;
 
 /// Maximum RDATA length in octets. Leaves room for the longest owner name, question and signature in a 65535-octet
 /// message.
-pub const MAX_RDATA: usize = 65000;
+pub(crate) const MAX_RDATA: usize = 65000;
 
 /// Parsing and encoding of one record type. `Display` prints the presentation format.
 trait Data: Sized + fmt::Display {

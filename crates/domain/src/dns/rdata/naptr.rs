@@ -8,7 +8,7 @@ use super::fields::{Fields, domain_or_root, number, short_string, split_exactly}
 use super::strings::{unescape, unquote_word, write_quoted};
 use super::substitution::is_substitution;
 use super::wire::{Reader, write_string};
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// A rule that rewrites a name or number into a name or URI. Each string is at most 255 octets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -7,7 +7,7 @@ use super::case::lower_names;
 use super::encoding::write_hex;
 use super::error::Flaw;
 use super::fields::Fields;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 /// Uninterpreted RDATA.
 #[derive(Debug, Clone, Eq)]

@@ -6,7 +6,7 @@ use super::Data;
 use super::error::Flaw;
 use super::fields::{Fields, domain};
 use super::wire::Reader;
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// A (RFC 1035 section 3.4.1): four decimal numbers without leading zeros.
 impl Data for Ipv4Addr {

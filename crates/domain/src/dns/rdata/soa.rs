@@ -6,9 +6,9 @@ use super::Data;
 use super::error::Flaw;
 use super::fields::{Fields, canonical_number, split_exactly};
 use super::wire::Reader;
-use crate::domain::dns::hostname::{HostnameError, unquote_local_part};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
+use crate::dns::hostname::{HostnameError, unquote_local_part};
+use crate::dns::name::Name;
+use crate::dns::serial::Serial;
 
 /// A zone's start of authority. Timers are in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

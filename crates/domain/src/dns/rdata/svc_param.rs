@@ -21,21 +21,21 @@ const NAMES: [&str; 8] =
 
 impl SvcKey {
     /// Keys that a client must understand.
-    pub const MANDATORY: Self = Self(0);
+    pub(crate) const MANDATORY: Self = Self(0);
     /// The supported ALPN protocols.
     pub const ALPN: Self = Self(1);
     /// The default protocol is not supported.
-    pub const NO_DEFAULT_ALPN: Self = Self(2);
+    pub(crate) const NO_DEFAULT_ALPN: Self = Self(2);
     /// The port, if not the default.
-    pub const PORT: Self = Self(3);
+    pub(crate) const PORT: Self = Self(3);
     /// IPv4 addresses of the target.
-    pub const IPV4HINT: Self = Self(4);
+    pub(crate) const IPV4HINT: Self = Self(4);
     /// The Encrypted ClientHello configuration.
-    pub const ECH: Self = Self(5);
+    pub(crate) const ECH: Self = Self(5);
     /// IPv6 addresses of the target.
-    pub const IPV6HINT: Self = Self(6);
+    pub(crate) const IPV6HINT: Self = Self(6);
     /// URI template of DNS over HTTPS (RFC 9461).
-    pub const DOHPATH: Self = Self(7);
+    pub(crate) const DOHPATH: Self = Self(7);
     /// Reserved as the invalid key. Name servers load it all the same.
     pub(crate) const INVALID: Self = Self(u16::MAX);
 
@@ -51,7 +51,7 @@ impl SvcKey {
 
     /// Parses a lowercase key name, or `keyNNNNN` for a key without a name.
     #[must_use]
-    pub fn from_name(text: &str) -> Option<Self> {
+    pub(crate) fn from_name(text: &str) -> Option<Self> {
         if let Some(index) = NAMES.iter().position(|name| *name == text) {
             return u16::try_from(index).ok().map(Self);
         }

@@ -12,7 +12,7 @@ use super::error::Flaw;
 use super::fields::{Fields, domain_or_root, number};
 use super::svc_param::SvcKey;
 use super::wire::Reader;
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// Maximum characters per parameter in the API.
 const MAX_PARAM_LEN: usize = 255;
@@ -44,12 +44,12 @@ impl Svcb {
 
     /// Returns true if the `alpn` parameter lists `protocol`.
     #[must_use]
-    pub fn offers(&self, protocol: &str) -> bool {
+    pub(crate) fn offers(&self, protocol: &str) -> bool {
         self.protocols().any(|id| id == protocol.as_bytes())
     }
 
     /// The ids in the `alpn` parameter.
-    pub fn protocols(&self) -> impl Iterator<Item = Vec<u8>> {
+    pub(crate) fn protocols(&self) -> impl Iterator<Item = Vec<u8>> {
         let mut list = Reader::new(self.params.get(&SvcKey::ALPN).map_or(&[], Vec::as_slice));
         std::iter::from_fn(move || list.string().ok())
     }

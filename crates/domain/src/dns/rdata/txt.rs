@@ -21,7 +21,7 @@ pub struct Text {
 impl Text {
     /// Splits data into strings of at most 255 octets.
     #[must_use]
-    pub fn from_octets(octets: &[u8]) -> Self {
+    pub(crate) fn from_octets(octets: &[u8]) -> Self {
         let mut strings: Vec<Vec<u8>> = octets.chunks(255).map(<[u8]>::to_vec).collect();
         if strings.is_empty() {
             strings.push(Vec::new());

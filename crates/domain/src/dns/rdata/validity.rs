@@ -4,7 +4,7 @@
 
 use super::substitution::is_substitution;
 use super::{Flaw, RData, RDataError, SvcKey, layout};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 impl RData {
     /// Checks that name servers load this data.

@@ -1,7 +1,7 @@
 //! Reads and writes RDATA in wire format, without name compression.
 
 use super::error::Flaw;
-use crate::domain::dns::name::Name;
+use crate::dns::name::Name;
 
 /// A cursor over RDATA.
 #[derive(Debug, Clone)]

@@ -23,12 +23,12 @@ pub fn is_utf16(start: &[u8]) -> bool {
 }
 
 /// Returns true if [`decode`] makes a converted copy of the file.
-pub(crate) fn needs_conversion(bytes: &[u8]) -> bool {
+pub fn needs_conversion(bytes: &[u8]) -> bool {
     is_utf16(bytes) || str::from_utf8(bytes).is_err()
 }
 
 /// The error for a file that begins with `start`, has a NUL octet, and is not UTF-16.
-pub(crate) fn explain_nul(start: &[u8]) -> &'static str {
+pub fn explain_nul(start: &[u8]) -> &'static str {
     binary_format(start).unwrap_or(NUL_CHARACTER)
 }
 

@@ -2,11 +2,11 @@
 
 use super::error::{Problem, ZoneFileError};
 use super::report::excerpt;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{
+use crate::dns::name::Name;
+use crate::dns::rdata::{
     Field, Flaw, MAX_RDATA, RData, RDataError, Text, complete_name, parse_seconds, unescape,
 };
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 /// An error with a message that shows the offending value and the rule.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::domain::dns::name::NameError;
-use crate::domain::dns::rdata::RDataError;
+use crate::dns::name::NameError;
+use crate::dns::rdata::RDataError;
 
 /// A parse error with its line number.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]

@@ -7,7 +7,7 @@
 
 use super::error::Problem;
 use super::lexer::{Entry, Lexer};
-use crate::domain::dns::rdata::Field;
+use crate::dns::rdata::Field;
 
 /// Maximum width of a substituted number.
 const MAX_WIDTH: usize = 255;

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use super::entry::read_head;
 use super::error::Problem;
 use super::lexer::Lexer;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Field, complete_name};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::name::Name;
+use crate::dns::rdata::{Field, complete_name};
+use crate::dns::record_type::RecordType;
 
 const MAX_DEPTH: usize = 16;
 /// Files that include each other twice would otherwise multiply.

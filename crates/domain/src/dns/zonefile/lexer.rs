@@ -4,7 +4,7 @@
 //! left intact; a line ends with LF, CRLF or CR; an entry is abandoned as soon as it is too long to be a record.
 
 use super::error::{Problem, ZoneFileError};
-use crate::domain::dns::rdata::Field;
+use crate::dns::rdata::Field;
 
 /// Maximum characters in the fields of an entry: 65535 octets, each written as `\DDD`, and room for the rest.
 const MAX_ENTRY: usize = 4 * 65_535 + 4096;
@@ -12,7 +12,7 @@ const MAX_ENTRY: usize = 4 * 65_535 + 4096;
 const MAX_FIELDS: usize = 65_535 + 8;
 
 /// Starts a line that other programs skip as a comment, and that holds an ALIAS record.
-pub(crate) const ALIAS_COMMENT: &str = "; ordain-alias: ";
+pub const ALIAS_COMMENT: &str = "; ordain-alias: ";
 
 /// The start of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

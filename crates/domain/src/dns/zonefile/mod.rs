@@ -26,29 +26,31 @@ mod writer;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::encoding::{decode, is_utf16};
+pub use self::encoding::{explain_nul, needs_conversion};
+pub use self::error::{Problem, ZoneFileError};
+pub use self::joined::Joined;
+pub use self::lexer::ALIAS_COMMENT;
+pub(crate) use self::lexer::split_record;
+pub use self::parser::{Reader, parse};
+#[cfg(test)]
+pub(crate) use self::report::MAX_FINDINGS;
+pub(crate) use self::report::excerpt;
+pub use self::report::{Finding, Findings, Report};
+pub use self::stored::parse_zone_file_rdata;
+pub use self::stored::{read_stored, to_stored, to_text, to_zone_file};
+pub use self::writer::{write_header, write_record};
 use super::name::Name;
 use super::rdata::{RData, Soa};
 use super::ttl::Ttl;
-
-pub use self::encoding::{decode, is_utf16};
-pub(crate) use self::encoding::{explain_nul, needs_conversion};
-pub use self::error::{Problem, ZoneFileError};
-pub use self::joined::Joined;
-pub(crate) use self::lexer::{ALIAS_COMMENT, split_record};
-pub use self::parser::{Reader, parse};
-pub(crate) use self::report::excerpt;
-pub use self::report::{Finding, Findings, MAX_FINDINGS, Report};
-pub(crate) use self::stored::parse_zone_file_rdata;
-pub use self::stored::{read_stored, to_stored, to_text, to_zone_file};
-pub use self::writer::{write_header, write_record};
 
 /// Starts the line that names the zone's project, in a file from a name server's local copy. The parser ignores it.
 pub const PROJECT_COMMENT: &str = "; ordain-project: ";
 
 /// Maximum octets that [`parse`] accepts, and that `$GENERATE` may produce per file.
-pub const MAX_TEXT: usize = 64 << 20;
+pub(crate) const MAX_TEXT: usize = 64 << 20;
 /// Maximum records that [`parse`] accepts, and that `$GENERATE` may produce per file.
-pub const MAX_RECORDS: usize = 1_000_000;
+pub(crate) const MAX_RECORDS: usize = 1_000_000;
 
 /// A parsed zone file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 use super::error::{Problem, ZoneFileError};
 use super::scanner::{Event, Scanner};
 use super::{MAX_RECORDS, MAX_TEXT, ZoneFile, ZoneRecord};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
 
 /// Parses a zone file. Names are relative to `default_origin` until an `$ORIGIN` appears. Without a default, `$ORIGIN`
 /// must precede the first record.

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Maximum warnings, and maximum errors, that a report lists.
-pub const MAX_FINDINGS: usize = 100;
+pub(crate) const MAX_FINDINGS: usize = 100;
 /// Maximum characters of a value that a message quotes.
 const MAX_EXCERPT: usize = 80;
 
@@ -51,12 +51,12 @@ impl Findings {
     }
 
     /// Adds an entry before all others, for a fact that must not be overlooked.
-    pub(crate) fn add_first(&mut self, message: impl Into<String>) {
+    pub fn add_first(&mut self, message: impl Into<String>) {
         self.insert(0, None, message.into());
     }
 
     /// Adds the entries of another list after all others.
-    pub(crate) fn append(&mut self, other: Self) {
+    pub fn append(&mut self, other: Self) {
         self.total += other.total - other.listed.len() as u64;
         other.listed.into_iter().for_each(|finding| self.add_last(finding.line, finding.message));
     }

@@ -12,10 +12,10 @@ use super::lexer::{Entry, Lexer};
 use super::report::{Findings, excerpt};
 use super::ttls::Ttls;
 use super::{MAX_RECORDS, MAX_TEXT, ZoneRecord};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Field, RData};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::rdata::{Field, RData};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// [`reread`] reads a `$GENERATE` directive again for each record, with its comments and padding. That counts against

@@ -9,8 +9,8 @@
 use std::borrow::Cow;
 
 use super::lexer::Lexer;
-use crate::domain::dns::rdata::{RData, RDataError};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::rdata::{RData, RDataError};
+use crate::dns::record_type::RecordType;
 
 /// Parses stored record data.
 ///
@@ -61,7 +61,7 @@ pub fn to_zone_file(rtype: RecordType, text: &str) -> Cow<'_, str> {
 }
 
 /// Parses record data as one line of a zone file without an origin.
-pub(crate) fn parse_zone_file_rdata(rtype: RecordType, text: &str) -> Option<RData> {
+pub fn parse_zone_file_rdata(rtype: RecordType, text: &str) -> Option<RData> {
     let (mut lexer, mut fields) = (Lexer::at(text, 0, 1), Vec::new());
     lexer.next_entry(&mut fields).ok()??;
     let data = RData::from_fields(rtype, &fields, None).ok()?;

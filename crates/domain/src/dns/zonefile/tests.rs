@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 fn read(text: &str) -> ZoneFile {
     parse(text, Some(&Name::parse("example.org.").unwrap()))

@@ -6,10 +6,10 @@
 //! Among consecutive records of one owner, the first TTL of a type applies to the later records of that type. Glue does
 //! not interrupt the records of its delegation.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// Bounds the types and name servers that are remembered for an owner.
 const MAX_REMEMBERED: usize = 128;

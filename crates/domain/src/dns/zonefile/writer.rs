@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Write};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::ttl::Ttl;
 
 /// Writes the `$ORIGIN` and `$TTL` lines, followed by a blank line.
 ///

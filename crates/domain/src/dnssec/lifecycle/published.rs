@@ -1,9 +1,9 @@
 //! What a zone publishes in each phase, and what it tells its owner.
 
 use super::{Cohort, Lifecycle, Phase, Policy, Wait};
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::key::{Dnskey, Key};
-use crate::domain::dnssec::{CDNSKEY, CDS, DNSKEY, Role};
+use crate::dns::name::Name;
+use crate::dnssec::key::{Dnskey, Key};
+use crate::dnssec::{CDNSKEY, CDS, DNSKEY, Role};
 
 /// The CDS and CDNSKEY data that asks the parent to delete the DS set (RFC 8078, section 4).
 const DELETE_CDS: [u8; 5] = [0, 0, 0, 0, 0];
@@ -11,7 +11,7 @@ const DELETE_CDNSKEY: [u8; 5] = [0, 0, 3, 0, 0];
 
 impl Lifecycle {
     /// Whether a key of this cohort is in the DNSKEY set, and whether it signs.
-    pub(crate) const fn usage(&self, cohort: Cohort) -> (bool, bool) {
+    pub const fn usage(&self, cohort: Cohort) -> (bool, bool) {
         match (cohort, self.phase) {
             (Cohort::Incoming, Phase::SignFirst) | (Cohort::Outgoing, Phase::WithdrawKeys) => (false, true),
             (Cohort::Incoming, Phase::PublishZsk) | (Cohort::Outgoing, Phase::SwapZsk) => (true, false),
@@ -19,12 +19,12 @@ impl Lifecycle {
         }
     }
 
-    pub(crate) fn signing_keys(&self) -> impl Iterator<Item = &Key> {
+    pub fn signing_keys(&self) -> impl Iterator<Item = &Key> {
         self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).1).map(|(key, _)| key)
     }
 
     /// The keys that the parent's DS records should name.
-    pub(crate) fn offered(&self) -> impl Iterator<Item = &Key> {
+    pub fn offered(&self) -> impl Iterator<Item = &Key> {
         let withheld = match self.phase {
             Phase::ChangeDs | Phase::WithdrawKeys => Cohort::Outgoing,
             _ => Cohort::Incoming,
@@ -35,14 +35,14 @@ impl Lifecycle {
     }
 
     /// The records of the DNSKEY set.
-    pub(crate) fn dnskeys(&self) -> Vec<Vec<u8>> {
+    pub fn dnskeys(&self) -> Vec<Vec<u8>> {
         let published = self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).0);
         published.map(|(key, _)| key.dnskey()).chain(self.extra.iter().map(Dnskey::wire)).collect()
     }
 
     /// True if a resolver that has cached the DNSKEY set of one of the two cannot validate the records of the other.
     /// The steps of a rollover never do that, but a restore that goes back over several steps does.
-    pub(crate) fn conflicts_in_caches(&self, other: &Self) -> bool {
+    pub fn conflicts_in_caches(&self, other: &Self) -> bool {
         let is_bogus = |signer: &Self, cached: &Self| {
             let dnskeys = cached.dnskeys();
             !signer.signing_keys().any(|key| key.role.signs_data() && dnskeys.contains(&key.dnskey()))
@@ -51,7 +51,7 @@ impl Lifecycle {
     }
 
     /// The records of the DNSKEY, CDS and CDNSKEY sets.
-    pub(crate) fn key_sets(&self, apex: &Name) -> [(u16, Vec<Vec<u8>>); 3] {
+    pub fn key_sets(&self, apex: &Name) -> [(u16, Vec<Vec<u8>>); 3] {
         let (cds, cdnskey) = match self.enabled {
             // A registry that scans would drop the other signer's DS record.
             _ if !self.extra.is_empty() => (Vec::new(), Vec::new()),
@@ -62,7 +62,7 @@ impl Lifecycle {
     }
 
     /// Why keys are not replaced at the end of their lifetime, and what the owner can do.
-    pub(crate) fn why_no_rollover(&self, policy: &Policy) -> Option<&'static str> {
+    pub fn why_no_rollover(&self, policy: &Policy) -> Option<&'static str> {
         let mut keys = self.keys.iter().map(|(key, _)| key);
         let kept = keys.find(|key| key.is_imported() && self.lifetime(key.role, policy).is_some());
         self.pause().or(kept.map(|key| match key.role {
@@ -76,7 +76,7 @@ impl Lifecycle {
     }
 
     /// What happens once the wait is over, for the zone's owner.
-    pub(crate) const fn next_action(&self) -> &'static str {
+    pub const fn next_action(&self) -> &'static str {
         match (self.enabled, self.phase, self.wait) {
             (false, _, Wait::Parent) => "Remove the zone's DS records from the parent zone",
             (false, ..) => "The keys and signatures are removed",

@@ -9,19 +9,19 @@
 
 use std::time::Duration;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::setup::digest;
-use crate::domain::time::Timestamp;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::service::instances::verdict::MAX_MISSED_HEARTBEATS;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::setup::digest;
+use crate::time::Timestamp;
 
 /// The least silence after which a deployment no longer runs. An mdns reads heartbeats only once a second.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
 /// What an mdns announces while its database has no heartbeat.
-pub(crate) const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
+pub const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
 
 /// The time within which an mdns that follows a running deployment reads a new heartbeat.
 pub(crate) fn max_silence(heartbeat_interval: Duration) -> Duration {
@@ -29,32 +29,32 @@ pub(crate) fn max_silence(heartbeat_interval: Duration) -> Duration {
 }
 
 /// The name that an mdns on the database with this id answers for.
-pub(crate) fn name(database_id: &str) -> Option<Name> {
+pub fn name(database_id: &str) -> Option<Name> {
     Name::parse(&format!("{}.ordain.invalid.", digest(&format!("beacon {database_id}")))).ok()
 }
 
 /// What an mdns has last read of the heartbeats in its database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Beacon {
-    pub(crate) heartbeat: Timestamp,
+pub struct Beacon {
+    pub heartbeat: Timestamp,
     /// The time since it first read that one.
-    pub(crate) age: Duration,
+    pub age: Duration,
 }
 
 impl Beacon {
     /// True if another running deployment may be answering. Our own mdns can seem to be one for a moment, so only a
     /// later beacon with a newer heartbeat proves it.
-    pub(crate) fn is_other_deployment(self, own: Own) -> bool {
+    pub fn is_other_deployment(self, own: Own) -> bool {
         (own.is_restored || self.heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
             && self.age < max_silence(own.heartbeat_interval)
     }
 
-    pub(crate) fn to_text(self) -> String {
+    pub fn to_text(self) -> String {
         format!("{} {}", self.heartbeat.micros(), self.age.as_millis())
     }
 
     /// Ignores further words, which later releases may add.
-    pub(crate) fn from_text(text: &str) -> Option<Self> {
+    pub fn from_text(text: &str) -> Option<Self> {
         let mut words = text.split(' ');
         let heartbeat = Timestamp::from_micros(words.next()?.parse().ok()?);
         Some(Self { heartbeat, age: Duration::from_millis(words.next()?.parse().ok()?) })
@@ -63,15 +63,15 @@ impl Beacon {
 
 /// What this process's database shows, read after the beacon.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Own {
-    pub(crate) heartbeat: Option<Timestamp>,
-    pub(crate) heartbeat_interval: Duration,
+pub struct Own {
+    pub heartbeat: Option<Timestamp>,
+    pub heartbeat_interval: Duration,
     /// The database is a restored backup, and no central has acted on that yet. A fail-over does not count, because it can
     /// happen during a rolling upgrade.
-    pub(crate) is_restored: bool,
+    pub is_restored: bool,
 }
 
-pub(crate) fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
+pub fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
     if !is_confirmed {
         let problem =
             format!("the mdns at {at} may belong to another running deployment, so this process is waiting");

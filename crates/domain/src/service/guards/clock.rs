@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use crate::domain::dnssec::schedule::CLOCK_TOLERANCE;
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::time::Timestamp;
+use crate::dnssec::schedule::CLOCK_TOLERANCE;
+use crate::service::guards::fitness::{Reason, Unfit};
+use crate::time::Timestamp;
 
 /// Half of what a stored time may lie in the future, so that no fit host takes another's signatures for premature.
 const MAX_OFFSET: Duration = Duration::from_secs(CLOCK_TOLERANCE.as_secs() / 2);
 
 /// The report of a host whose time is `own` when the database's is `reference`. The problem `clock` has the offset.
-pub(crate) fn compare(own: Timestamp, reference: Timestamp) -> Option<Unfit> {
+pub fn compare(own: Timestamp, reference: Timestamp) -> Option<Unfit> {
     let way = if own > reference { "ahead of" } else { "behind" };
     let offset = own.since(reference).max(reference.since(own));
     (offset > MAX_OFFSET).then(|| {

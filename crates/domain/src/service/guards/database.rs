@@ -1,5 +1,5 @@
 //! What a process learns through the broker about the database of a running central, and which of the two stops
-//! serving if they differ. [`crate::domain::service::guards::identity`] has the rule.
+//! serving if they differ. [`crate::service::guards::identity`] has the rule.
 //!
 //! An id tells deployments apart. A copy has the same id, but lacks the latest heartbeat of the original.
 
@@ -7,37 +7,37 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{InstanceId, ServiceStatusId};
-use crate::domain::service::guards::identity::{DatabaseIdentity, Relation, is_shared_url};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
+use crate::ids::{InstanceId, ServiceStatusId};
+use crate::service::guards::identity::{DatabaseIdentity, Relation, is_shared_url};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::time::Timestamp;
 
 /// Centrals that began to serve within this time of each other count as equally old.
 const SAME_AGE: Duration = Duration::from_secs(10);
 
 /// What a process reads in its database. A part is `None` if it is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DatabaseState {
-    pub(crate) id: Option<String>,
-    pub(crate) zones: Option<u64>,
+pub struct DatabaseState {
+    pub id: Option<String>,
+    pub zones: Option<u64>,
     /// The row and time of the latest heartbeat.
-    pub(crate) heartbeat: Option<(ServiceStatusId, Timestamp)>,
+    pub heartbeat: Option<(ServiceStatusId, Timestamp)>,
     /// The time by the database's clock.
-    pub(crate) now: Option<Timestamp>,
-    pub(crate) is_standby: bool,
+    pub now: Option<Timestamp>,
+    pub is_standby: bool,
 }
 
 /// A process and its database.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "DatabaseUser")]
-pub(crate) struct ProcessDatabase {
-    pub(crate) instance: Option<InstanceId>,
-    pub(crate) host: String,
+pub struct ProcessDatabase {
+    pub instance: Option<InstanceId>,
+    pub host: String,
     /// The database's URL, without the password.
-    pub(crate) location: String,
-    pub(crate) serving_for: Duration,
-    pub(crate) state: DatabaseState,
+    pub location: String,
+    pub serving_for: Duration,
+    pub state: DatabaseState,
 }
 
 impl ProcessDatabase {
@@ -65,13 +65,13 @@ impl ProcessDatabase {
 
 /// Where a process is in the history of a PostgreSQL database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Timeline {
+pub struct Timeline {
     /// Identifies the database with its standbys. The numbers of different ones cannot be compared.
-    pub(crate) database: String,
+    pub database: String,
     /// Grows with each promotion of a standby.
-    pub(crate) number: u32,
+    pub number: u32,
     /// The process has used an earlier timeline.
-    pub(crate) has_failed_over: bool,
+    pub has_failed_over: bool,
 }
 
 impl Timeline {
@@ -82,7 +82,7 @@ impl Timeline {
 
 /// This process and a running central use different databases.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Mismatch {
+pub struct Mismatch {
     own: ProcessDatabase,
     central: ProcessDatabase,
     /// The timelines of the two, if both are known.
@@ -92,7 +92,7 @@ pub(crate) struct Mismatch {
 impl Mismatch {
     /// Compares the two. `heartbeat_at` is the time of the central's `state.heartbeat` row in this process's
     /// database, read after the central's.
-    pub(crate) fn between(
+    pub fn between(
         own: &ProcessDatabase,
         central: &ProcessDatabase,
         heartbeat_at: Option<Timestamp>,
@@ -111,7 +111,7 @@ impl Mismatch {
         })
     }
 
-    pub(crate) fn with_timelines(self, own: Option<Timeline>, central: Option<Timeline>) -> Self {
+    pub fn with_timelines(self, own: Option<Timeline>, central: Option<Timeline>) -> Self {
         Self { timelines: own.zip(central), ..self }
     }
 
@@ -183,7 +183,7 @@ impl Mismatch {
         rank(own) < rank(other)
     }
 
-    pub(crate) fn finding(&self) -> Finding {
+    pub fn finding(&self) -> Finding {
         let Self { own, central, .. } = self;
         let kind = if self.is_copy() { "a separate copy of the database" } else { "another database" };
         let fix = if self.central_looks_misconfigured() {

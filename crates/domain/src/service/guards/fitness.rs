@@ -6,13 +6,13 @@
 //!
 //! `docs/internals/architecture.md` shows the table, and a test keeps that page current.
 
-use crate::domain::service::instances::conditions::{
+use crate::service::instances::conditions::{
     AUTHENTICATION, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS,
 };
 
 /// Something that a fit process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Activity {
+pub enum Activity {
     /// mdns answers queries. Otherwise it gives SERVFAIL, so that resolvers ask another server.
     Dns,
     /// Central takes requests.
@@ -32,13 +32,13 @@ pub(crate) enum Activity {
     /// mdns reads the database. Otherwise it answers from memory and from its local copy, and waits for nothing.
     DnsReads,
     /// The services send heartbeats. Without a broker, those go into the process's own database, where they would
-    /// make old data look current to [`crate::domain::service::guards::freshness`].
+    /// make old data look current to [`crate::service::guards::freshness`].
     Heartbeats,
 }
 
 /// Why a process is not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub enum Reason {
     /// This host has served zones, and an empty database has taken the place of theirs.
     EmptyDatabase,
     /// The database has never been this deployment's, as far as the process knows.
@@ -73,7 +73,7 @@ pub(crate) enum Reason {
 
 impl Reason {
     /// The health condition that shows the reason.
-    pub(crate) const fn condition(self) -> Option<&'static str> {
+    pub const fn condition(self) -> Option<&'static str> {
         match self {
             Self::EmptyDatabase
             | Self::WrongDatabase
@@ -132,19 +132,19 @@ impl Reason {
 
 /// A guard's report.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Unfit {
-    pub(crate) reason: Reason,
+pub struct Unfit {
+    pub reason: Reason,
     /// The cause and the remedy, for the operator. It contains no secret.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 impl Unfit {
-    pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Self {
+    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into() }
     }
 
     /// The same report from a process that has not begun to use the database.
-    pub(crate) fn at_start(self) -> Self {
+    pub fn at_start(self) -> Self {
         match self.reason {
             Reason::WrongDatabase => Self { reason: Reason::WrongDatabaseAtStart, ..self },
             _ => self,
@@ -154,19 +154,19 @@ impl Unfit {
 
 /// What a process may do. The default is everything.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Permissions {
+pub struct Permissions {
     /// One bit for each [`Activity`].
     forbidden: u16,
 }
 
 impl Permissions {
     /// The one decision. `has_broker` says that messages can reach the services of other processes.
-    pub(crate) fn decide(reasons: impl IntoIterator<Item = Reason>, has_broker: bool) -> Self {
+    pub fn decide(reasons: impl IntoIterator<Item = Reason>, has_broker: bool) -> Self {
         let activities = reasons.into_iter().flat_map(|reason| reason.forbids(has_broker));
         Self { forbidden: activities.fold(0, |bits, activity| bits | bit(*activity)) }
     }
 
-    pub(crate) const fn allows(self, activity: Activity) -> bool {
+    pub const fn allows(self, activity: Activity) -> bool {
         self.forbidden & bit(activity) == 0
     }
 }
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn architecture_page_shows_the_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/internals/architecture.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/architecture.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (before, rest) = page.split_once(HEAD).unwrap();
         let (listed, after) = rest.split_once("\n\n").unwrap();

@@ -17,26 +17,26 @@ use data_encoding::HEXLOWER;
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::pool::{Pool, ns_addresses};
-use crate::domain::service::guards::beacon::{self, Beacon};
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::time::Timestamp;
+use crate::dns::host_port::HostPort;
+use crate::dns::name::Name;
+use crate::pool::{Pool, ns_addresses};
+use crate::service::guards::beacon::{self, Beacon};
+use crate::service::guards::fitness::{Reason, Unfit};
+use crate::time::Timestamp;
 
 /// The name of a query whose answer must be signed: a random label below the beacon's name.
-pub(crate) fn challenge(database_id: &str, nonce: [u8; 16]) -> Option<Name> {
+pub fn challenge(database_id: &str, nonce: [u8; 16]) -> Option<Name> {
     Name::parse(&format!("{}.{}", HEXLOWER.encode(&nonce), beacon::name(database_id)?.as_str())).ok()
 }
 
 /// The answer to a challenge, whose name is given in wire format and lower case.
-pub(crate) fn sign(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<String> {
+pub fn sign(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<String> {
     let tag = mac(database_id, challenge, heartbeat)?.finalize().into_bytes();
     Some(format!("{} {}", heartbeat.micros(), HEXLOWER.encode(&tag)))
 }
 
 /// Returns the heartbeat of a genuine answer. Ignores further words, which later releases may add.
-pub(crate) fn verify(database_id: &str, challenge: &Name, answer: &str) -> Option<Timestamp> {
+pub fn verify(database_id: &str, challenge: &Name, answer: &str) -> Option<Timestamp> {
     let mut words = answer.split(' ');
     let heartbeat = Timestamp::from_micros(words.next()?.parse().ok()?);
     let tag = HEXLOWER.decode(words.next()?.as_bytes()).ok()?;
@@ -50,7 +50,7 @@ fn mac(database_id: &str, challenge: &[u8], heartbeat: Timestamp) -> Option<Hmac
 }
 
 /// The addresses of each pool of built-in name servers: those that it polls, which are often private, and the public ones.
-pub(crate) fn servers(pools: &[Pool]) -> Vec<BTreeSet<HostPort>> {
+pub fn servers(pools: &[Pool]) -> Vec<BTreeSet<HostPort>> {
     let addresses = |pool: &Pool| {
         let public = Vec::from_iter(ns_addresses::listed(pool).into_values().flatten());
         let mut found = BTreeSet::new();
@@ -66,19 +66,19 @@ pub(crate) fn servers(pools: &[Pool]) -> Vec<BTreeSet<HostPort>> {
 
 /// True if this server has read no new heartbeat for so long that it must ask the others. A server that follows its
 /// database never asks.
-pub(crate) fn is_in_doubt(own: Beacon, heartbeat_interval: Duration) -> bool {
+pub fn is_in_doubt(own: Beacon, heartbeat_interval: Duration) -> bool {
     own.age >= beacon::max_silence(heartbeat_interval) / 2
 }
 
 /// How long a server goes on answering after it has found a newer one. When a database returns, the servers notice it
 /// some seconds apart, and those that notice it later have missed nothing yet.
-pub(crate) fn grace(heartbeat_interval: Duration) -> Duration {
+pub fn grace(heartbeat_interval: Duration) -> Duration {
     heartbeat_interval.saturating_mul(3) / 4
 }
 
 /// The report of a server that has read the heartbeat `own`, if others have read a much later one. A server does not
 /// know which of the `pools` it is in, so each must have such a server. Otherwise a whole pool could fall silent.
-pub(crate) fn compare(
+pub fn compare(
     own: Timestamp,
     pools: &[BTreeSet<HostPort>],
     heartbeats: &BTreeMap<HostPort, Timestamp>,
@@ -97,7 +97,7 @@ pub(crate) fn compare(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::pool::ns_addresses::tests::pool;
+    use crate::pool::ns_addresses::tests::pool;
 
     const INTERVAL: Duration = Duration::from_secs(10);
 

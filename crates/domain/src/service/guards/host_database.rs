@@ -1,9 +1,9 @@
 //! Decides whether a host may serve, from what all hosts of a Raft cluster have announced about their databases.
 //!
-//! Without a broker, no message reaches another host's central, so [`crate::domain::service::guards::standing`] has nothing to compare.
+//! Without a broker, no message reaches another host's central, so [`crate::service::guards::standing`] has nothing to compare.
 //!
 //! Invariants:
-//! - Among the databases that no other outranks by [`crate::domain::service::guards::identity`], the majority wins.
+//! - Among the databases that no other outranks by [`crate::service::guards::identity`], the majority wins.
 //! - A host that holds back does not resume merely because the others have stopped.
 
 use std::cmp::Reverse;
@@ -11,34 +11,34 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::service::guards::database::Timeline;
-use crate::domain::service::guards::identity::{DatabaseIdentity, Relation};
-use crate::domain::service::guards::standing::HeldBack;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
+use crate::service::guards::database::Timeline;
+use crate::service::guards::identity::{DatabaseIdentity, Relation};
+use crate::service::guards::standing::HeldBack;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
 /// What a host announces. As JSON it is the id of a Raft group's member, so it must stay within 255 bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct HostDatabase {
+pub struct HostDatabase {
     /// A digest that identifies the host, also after a restart.
-    pub(crate) node: String,
+    pub node: String,
     /// The id in the database. A new database has none.
-    pub(crate) deployment: Option<String>,
+    pub deployment: Option<String>,
     /// A digest that identifies the PostgreSQL database with its standbys.
-    pub(crate) system: String,
+    pub system: String,
     /// A digest of the database's URL, without the password. If the URL is not shared, it differs between hosts.
-    pub(crate) url: String,
-    pub(crate) timeline: u32,
+    pub url: String,
+    pub timeline: u32,
     /// The host has used an earlier timeline.
-    pub(crate) has_failed_over: bool,
-    pub(crate) has_zones: bool,
+    pub has_failed_over: bool,
+    pub has_zones: bool,
     /// The host has lost a comparison. It then loses a tie too, also after the winner has restarted.
-    pub(crate) holds_back: bool,
+    pub holds_back: bool,
 }
 
 impl HostDatabase {
-    pub(crate) fn identity(&self) -> DatabaseIdentity {
+    pub fn identity(&self) -> DatabaseIdentity {
         let timeline = Timeline {
             database: self.system.clone(),
             number: self.timeline,
@@ -59,31 +59,31 @@ impl HostDatabase {
 
 /// A host's entry in the Raft group.
 #[derive(Debug, Clone)]
-pub(crate) struct Announcement {
-    pub(crate) host: String,
-    pub(crate) database: HostDatabase,
+pub struct Announcement {
+    pub host: String,
+    pub database: HostDatabase,
     /// Lower for an earlier announcement.
-    pub(crate) since: i64,
+    pub since: i64,
 }
 
 /// Why a host holds back, and which of its services do.
 #[derive(Debug, Clone)]
-pub(crate) struct Hold {
-    pub(crate) services: HeldBack,
-    pub(crate) finding: Finding,
+pub struct Hold {
+    pub services: HeldBack,
+    pub finding: Finding,
 }
 
 /// The result of a host's comparisons so far.
 #[derive(Debug, Default)]
-pub(crate) struct HostStanding {
+pub struct HostStanding {
     /// The latest announcement of each other host, by its `node`.
     others: BTreeMap<String, Announcement>,
-    pub(crate) hold: Option<Hold>,
+    pub hold: Option<Hold>,
 }
 
 impl HostStanding {
     /// Compares `own` with the announcements of the `others` that run. `location` is this host's database URL.
-    pub(crate) fn compare(&mut self, own: &Announcement, others: Vec<Announcement>, location: &str) {
+    pub fn compare(&mut self, own: &Announcement, others: Vec<Announcement>, location: &str) {
         if self.hold.is_none() {
             self.others.clear();
         }
@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn longest_announcement_is_a_valid_member_id() {
-        let digest = crate::domain::service::problems::setup::digest("");
+        let digest = crate::service::problems::setup::digest("");
         let longest = HostDatabase {
             node: digest.clone(),
             deployment: Some(uuid::Uuid::nil().to_string()),

@@ -5,29 +5,29 @@
 //! - Otherwise an empty database never outranks one with zones.
 //!
 //! Between other databases, the layouts break the tie differently. Through Raft every host is known, so the majority
-//! wins ([`crate::domain::service::guards::host_database`]). The broker hands a call to any central, so centrals cannot be counted, and the one
-//! that has served longer wins ([`crate::domain::service::guards::database`]).
+//! wins ([`crate::service::guards::host_database`]). The broker hands a call to any central, so centrals cannot be counted, and the one
+//! that has served longer wins ([`crate::service::guards::database`]).
 //!
 //! A later PostgreSQL timeline is a fail-over if it began while the process ran, or if both have the same remote
 //! URL. A database with the same id that lacks the other's latest heartbeat or timeline is a separate copy.
 
 use std::cmp::Ordering;
 
-use crate::domain::service::guards::database::Timeline;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
+use crate::service::guards::database::Timeline;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
 /// What a process knows of a database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct DatabaseIdentity {
+pub struct DatabaseIdentity {
     /// The id in the database, which its backups and standbys have too. A new database has none, and a central of an
     /// early release does not report it.
-    pub(crate) deployment: Option<String>,
-    pub(crate) timeline: Option<Timeline>,
+    pub deployment: Option<String>,
+    pub timeline: Option<Timeline>,
     /// Equal for two processes only if their URLs lead to the same servers; see [`is_shared_url`].
-    pub(crate) url: Option<String>,
+    pub url: Option<String>,
     /// `None` if it is unknown.
-    pub(crate) has_zones: Option<bool>,
+    pub has_zones: Option<bool>,
 }
 
 /// What one database is to another.
@@ -77,7 +77,7 @@ impl DatabaseIdentity {
 
     /// True if this is an empty replacement of the database with the id `served`, whose zones a host has served. The
     /// same database is never one, because its users may delete all their zones.
-    pub(crate) fn is_empty_replacement_of(&self, served: &str) -> bool {
+    pub fn is_empty_replacement_of(&self, served: &str) -> bool {
         let served = Self { deployment: Some(served.to_owned()), has_zones: Some(true), ..Self::default() };
         self.relation_to(&served, Some(true)) == Relation::Empty
     }
@@ -107,7 +107,7 @@ impl DatabaseIdentity {
 }
 
 /// True if a database URL leads to the same servers from every host. One with a loopback address or a socket does not.
-pub(crate) fn is_shared_url(url: &str) -> bool {
+pub fn is_shared_url(url: &str) -> bool {
     let Some((_, rest)) = url.split_once("://") else { return false };
     let authority = rest.split('/').next().unwrap_or_default();
     let hosts = authority.rsplit('@').next().unwrap_or_default();
@@ -116,7 +116,7 @@ pub(crate) fn is_shared_url(url: &str) -> bool {
 }
 
 /// The finding of a host that has served zones, beside an empty database at `location`.
-pub(crate) fn empty_replacement_finding(location: &str) -> Finding {
+pub fn empty_replacement_finding(location: &str) -> Finding {
     Finding::new(
         Check::DatabaseIdentity,
         format!(

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::ids::ServiceStatusId;
-use crate::domain::service::instances::conditions::AUTHENTICATION;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
+use crate::ids::ServiceStatusId;
+use crate::service::instances::conditions::AUTHENTICATION;
+use crate::service::instances::status::{Health, ServiceStatus};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
-pub(super) const FIX: &str = "write the deployment's [auth] strategy into that api's configuration and restart it, or stop it if it was started by mistake";
+pub(crate) const FIX: &str = "write the deployment's [auth] strategy into that api's configuration and restart it, or stop it if it was started by mistake";
 
 /// Whom an api lets in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Access {
+pub enum Access {
     Authenticated,
     /// The strategy `none` is written out.
     Open,
@@ -21,9 +21,9 @@ pub(crate) enum Access {
 }
 
 impl Access {
-    pub(super) const ALL: [Self; 3] = [Self::Authenticated, Self::Open, Self::OpenByDefault];
+    pub const ALL: [Self; 3] = [Self::Authenticated, Self::Open, Self::OpenByDefault];
 
-    pub(super) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Authenticated => "authenticated",
             Self::Open => "open",
@@ -40,7 +40,7 @@ impl Access {
 ///
 /// In a cluster, the api of another host counts until `none` is written out there. Otherwise a restart of the others,
 /// or a faulty file on all hosts, would open the deployment. For a lone server, such an instance is only its own past.
-pub(crate) fn authenticating_host<'a>(
+pub fn authenticating_host<'a>(
     apis: &'a [ServiceStatus],
     own_host: &str,
     is_cluster: bool,
@@ -60,7 +60,7 @@ pub(crate) fn authenticating_host<'a>(
 }
 
 /// Returns the rows that every clean-up must leave, because an api refuses to serve on their word.
-pub(crate) fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
+pub fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
     if !statuses.iter().any(|api| Access::OpenByDefault.is_of(api)) {
         return Vec::new();
     }
@@ -68,7 +68,7 @@ pub(crate) fn rows_to_keep(statuses: &[ServiceStatus]) -> Vec<ServiceStatusId> {
 }
 
 /// The problem of a deployment whose apis all refuse to serve. Their heartbeats show them as UP.
-pub(super) fn all_closed(running: &[&ServiceStatus]) -> Option<Finding> {
+pub(crate) fn all_closed(running: &[&ServiceStatus]) -> Option<Finding> {
     let apis = Vec::from_iter(running.iter().filter(|one| one.service_name == "api"));
     if apis.is_empty() || !apis.iter().all(|api| api.reported().problems.contains_key(AUTHENTICATION)) {
         return None;
@@ -78,7 +78,7 @@ pub(super) fn all_closed(running: &[&ServiceStatus]) -> Option<Finding> {
 }
 
 /// The problem of apis that are open on purpose beside others that are not.
-pub(super) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
+pub(crate) fn finding(running: &[&ServiceStatus]) -> Option<Finding> {
     let mut hosts = BTreeSet::new();
     for open in running.iter().filter(|api| Access::Open.is_of(api)) {
         if running.iter().any(|other| Access::Authenticated.is_of(other) && other.has_run_beside(open)) {

@@ -4,34 +4,34 @@
 //! - A process that holds back resumes once a central agrees with it, or it is sure that the reason is gone.
 //! - A name server whose database has been the deployment's goes on answering. Old data is better than none.
 
-use crate::domain::service::guards::database::{Mismatch, Timeline};
-use crate::domain::service::guards::fitness::{Reason, Unfit};
-use crate::domain::service::guards::identity::Relation;
+use crate::service::guards::database::{Mismatch, Timeline};
+use crate::service::guards::fitness::{Reason, Unfit};
+use crate::service::guards::identity::Relation;
 
 /// What the running centrals answered.
 #[derive(Debug, Default)]
-pub(crate) struct ComparisonResult {
+pub struct ComparisonResult {
     /// Another central uses the same database.
-    pub(crate) agreement: bool,
-    pub(crate) mismatches: Vec<Mismatch>,
+    pub agreement: bool,
+    pub mismatches: Vec<Mismatch>,
     /// Why a comparison was not possible, unless the reason is that no central runs.
-    pub(crate) failure: Option<String>,
+    pub failure: Option<String>,
     /// No central has answered for longer than a restart takes.
-    pub(crate) is_long_alone: bool,
+    pub is_long_alone: bool,
     /// This process's timeline. It is read only while the process holds back.
-    pub(crate) timeline: Option<Timeline>,
+    pub timeline: Option<Timeline>,
 }
 
 impl ComparisonResult {
     /// True if a central uses this process's database, or has been left behind on its old primary.
-    pub(crate) fn proves_own_database(&self) -> bool {
+    pub fn proves_own_database(&self) -> bool {
         self.agreement || self.mismatches.iter().any(|one| one.relation() == Relation::Promoted)
     }
 }
 
 /// Which services of a process hold back.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum HeldBack {
+pub enum HeldBack {
     #[default]
     Nothing,
     Central,
@@ -41,7 +41,7 @@ pub(crate) enum HeldBack {
 
 impl HeldBack {
     /// The reason to report beside a mismatch.
-    pub(crate) const fn reason(self) -> Reason {
+    pub const fn reason(self) -> Reason {
         match self {
             Self::Nothing => Reason::OtherCentral,
             Self::Central => Reason::FormerDatabase,
@@ -52,26 +52,26 @@ impl HeldBack {
 
 /// A process's place beside the running centrals.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub struct Standing {
     has_central: bool,
     /// The process has found that its database was the deployment's.
     is_established: bool,
     /// The mismatch that the process reports in its health check.
-    pub(crate) mismatch: Option<Mismatch>,
-    pub(crate) held_back: HeldBack,
+    pub mismatch: Option<Mismatch>,
+    pub held_back: HeldBack,
 }
 
 impl Standing {
-    pub(crate) fn new(has_central: bool) -> Self {
+    pub fn new(has_central: bool) -> Self {
         Self { has_central, ..Self::default() }
     }
 
-    pub(crate) fn unfit(&self) -> Option<Unfit> {
+    pub fn unfit(&self) -> Option<Unfit> {
         Some(Unfit::new(self.held_back.reason(), self.mismatch.as_ref()?.finding().to_string()))
     }
 
     /// The standing of a process that has not started its services. [`Self::may_start`] decides when it does.
-    pub(crate) fn before_start(self, answers: &ComparisonResult) -> Self {
+    pub fn before_start(self, answers: &ComparisonResult) -> Self {
         let bars = |one: &&Mismatch| {
             !one.outranks_central() && (self.has_central || !one.central_looks_misconfigured())
         };
@@ -89,13 +89,13 @@ impl Standing {
     /// A process that holds back may not. Nor may one whose comparison failed, because the central that was silent may
     /// use another database, unless another central has agreed. Without the broker a further comparison would fail too,
     /// so the process starts and compares later.
-    pub(crate) fn may_start(&self, answers: &ComparisonResult, is_broker_connected: bool) -> bool {
+    pub fn may_start(&self, answers: &ComparisonResult, is_broker_connected: bool) -> bool {
         let is_conclusive = answers.agreement || answers.failure.is_none();
         self.held_back == HeldBack::Nothing && (is_conclusive || !is_broker_connected)
     }
 
     /// The standing of a process whose services have started.
-    pub(crate) fn while_running(self, answers: &ComparisonResult) -> Self {
+    pub fn while_running(self, answers: &ComparisonResult) -> Self {
         let loses = |one: &&Mismatch| match (self.has_central, self.held_back) {
             (true, HeldBack::Nothing) => one.must_stop_serving(),
             (true, _) => !one.outranks_central(),
@@ -148,9 +148,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
-    use crate::domain::service::guards::database::{DatabaseState, ProcessDatabase};
-    use crate::domain::time::Timestamp;
+    use crate::ids::{InstanceId, ServiceStatusId};
+    use crate::service::guards::database::{DatabaseState, ProcessDatabase};
+    use crate::time::Timestamp;
 
     const SHARED: &str = "postgresql://ordain@db1,db2/ordain";
     const LOCAL: &str = "postgresql://ordain@localhost/ordain";

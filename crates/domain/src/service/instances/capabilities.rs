@@ -7,21 +7,21 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use crate::domain::service::guards::open_apis::Access;
-use crate::domain::service::instances::status::LEASE;
-use crate::domain::service::problems::finding::Finding;
+use crate::service::guards::open_apis::Access;
+use crate::service::instances::status::LEASE;
+use crate::service::problems::finding::Finding;
 
 type Map = BTreeMap<String, String>;
 
-pub(super) const CLOCK: &str = "clock";
-pub(super) const CLOCK_OFFSET: &str = "clock_offset";
+pub(crate) const CLOCK: &str = "clock";
+pub(crate) const CLOCK_OFFSET: &str = "clock_offset";
 
 macro_rules! capabilities {
     ($($(#[$doc:meta])* $field:ident: $type:ty = $key:expr;)*) => {
         /// The capabilities of one instance. An earlier release leaves out those that it does not know.
         #[derive(Debug, Clone, Default, PartialEq, Eq)]
-        pub(crate) struct Capabilities {
-            $($(#[$doc])* pub(crate) $field: $type,)*
+        pub struct Capabilities {
+            $($(#[$doc])* pub $field: $type,)*
         }
 
         impl Capabilities {
@@ -29,7 +29,7 @@ macro_rules! capabilities {
                 Self { $($field: Field::read(map, $key),)* }
             }
 
-            pub(crate) fn to_map(&self) -> Map {
+            pub fn to_map(&self) -> Map {
                 let mut map = Map::new();
                 $(self.$field.write(&mut map, $key);)*
                 map
@@ -59,7 +59,7 @@ capabilities! {
     findings: BTreeMap<String, Finding> = "finding.";
     /// A digest of the policy files of an api or a central.
     policy: Option<String> = "policy";
-    /// The digest of each pool in a central's pool file, or [`crate::domain::service::problems::setup::OUTDATED`].
+    /// The digest of each pool in a central's pool file, or [`crate::service::problems::setup::OUTDATED`].
     pools: Map = "pool.";
     /// Whom an api lets in.
     access: Option<Access> = "access";
@@ -77,7 +77,7 @@ capabilities! {
     reads_lists: bool = "reads_lists";
     /// The addresses on which an mdns listens.
     dns_addresses: Option<Vec<SocketAddr>> = "dns_addresses";
-    /// A producer's coordinator: [`crate::domain::service::problems::setup::SOLO`], or the id of its Raft cluster.
+    /// A producer's coordinator: [`crate::service::problems::setup::SOLO`], or the id of its Raft cluster.
     coordinator: Option<String> = "coordinator";
     /// The address of a producer's Raft node.
     raft_address: Option<String> = "raft_address";
@@ -85,7 +85,7 @@ capabilities! {
 
 impl Capabilities {
     /// Adds a finding. Its subject goes into the key, because its JSON has no field for that.
-    pub(crate) fn add_finding(&mut self, finding: Finding) {
+    pub fn add_finding(&mut self, finding: Finding) {
         self.findings.insert(format!("{}.{}", finding.check.name(), finding.subject), finding);
     }
 }
@@ -165,7 +165,7 @@ values! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::problems::check::Check;
+    use crate::service::problems::check::Check;
 
     fn map(entries: &[(&str, &str)]) -> Map {
         entries.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned())).collect()

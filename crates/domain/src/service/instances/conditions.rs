@@ -4,18 +4,18 @@
 /// Fails while an api without a written strategy runs beside apis that demand authentication.
 pub(crate) const AUTHENTICATION: &str = "authentication";
 /// The process's connection to RabbitMQ.
-pub(crate) const BROKER: &str = "broker";
+pub const BROKER: &str = "broker";
 /// Fails while the host's clock is too wrong to sign.
 pub(crate) const CLOCK: &str = "clock";
 /// A producer's membership in its group.
-pub(crate) const COORDINATOR: &str = "coordinator";
+pub const COORDINATOR: &str = "coordinator";
 /// The process's database.
-pub(crate) const DATABASE: &str = "database";
+pub const DATABASE: &str = "database";
 /// Fails while the process has another database than its deployment.
-pub(crate) const DEPLOYMENT: &str = "deployment";
+pub const DEPLOYMENT: &str = "deployment";
 /// Fails while the name server is behind the others.
 pub(crate) const DNS: &str = "dns";
 /// Fails while the process's Raft node is removed from the cluster.
 pub(crate) const MEMBERSHIP: &str = "raft membership";
 /// Fails while the process's secrets keys do not fit its database.
-pub(crate) const SECRETS: &str = "secrets";
+pub const SECRETS: &str = "secrets";

@@ -8,26 +8,26 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::domain::ids::ServiceStatusId;
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::problems::alarm::GRACE_HEARTBEATS;
-use crate::domain::time::Timestamp;
+use crate::ids::ServiceStatusId;
+use crate::service::instances::capabilities::Capabilities;
+use crate::service::instances::status::{Health, ServiceStatus};
+use crate::service::problems::alarm::GRACE_HEARTBEATS;
+use crate::time::Timestamp;
 
 /// The heartbeat intervals for which a successor may run before its predecessor is stopped, as in a rolling update.
 const OVERLAP_HEARTBEATS: u32 = 12;
 
 #[derive(Debug)]
-pub(super) struct Place<'a> {
+pub(crate) struct Place<'a> {
     /// The instance that started first.
     first: &'a ServiceStatus,
     /// A running instance, or else the last one.
-    pub(super) current: &'a ServiceStatus,
+    pub current: &'a ServiceStatus,
     /// Those of `current`.
-    pub(super) capabilities: Capabilities,
+    pub capabilities: Capabilities,
     /// The health of `current`. A silent instance is DOWN, also if no producer is left to mark it so.
-    pub(super) health: Health,
-    pub(super) is_replaced: bool,
+    pub health: Health,
+    pub(crate) is_replaced: bool,
 }
 
 impl Place<'_> {
@@ -40,7 +40,7 @@ impl Place<'_> {
     }
 
     /// True if the instance has crashed, or has been stopped for longer than a restart takes.
-    pub(super) fn is_missing(&self, now: Timestamp, interval: Duration) -> bool {
+    pub(crate) fn is_missing(&self, now: Timestamp, interval: Duration) -> bool {
         match self.health {
             Health::Down => !self.is_replaced,
             Health::Stopped => {
@@ -52,7 +52,7 @@ impl Place<'_> {
     }
 
     /// True during the first heartbeats of a cluster's instance.
-    pub(super) fn is_new(&self, now: Timestamp, interval: Duration) -> bool {
+    pub(crate) fn is_new(&self, now: Timestamp, interval: Duration) -> bool {
         let age = now.since(self.current.created_at);
         self.is_expected() && self.health == Health::Up && age < interval.saturating_mul(GRACE_HEARTBEATS)
     }
@@ -76,7 +76,7 @@ impl Place<'_> {
 }
 
 /// Returns the places, sorted by host. Instances without a heartbeat since `since` are DOWN.
-pub(super) fn of(statuses: &[ServiceStatus], since: Timestamp, interval: Duration) -> Vec<Place<'_>> {
+pub(crate) fn of(statuses: &[ServiceStatus], since: Timestamp, interval: Duration) -> Vec<Place<'_>> {
     let rank =
         |one: &ServiceStatus, health| (health == Health::Up, health == Health::Warning, one.heartbeated_at);
     let mut found = BTreeMap::new();
@@ -115,11 +115,7 @@ pub(super) fn of(statuses: &[ServiceStatus], since: Timestamp, interval: Duratio
 
 /// Returns the rows that the periodic clean-up must leave. While a service has a place that is gone or has just
 /// restarted, each of its places keeps its first and last row. Otherwise a restarted place would look new.
-pub(crate) fn rows_to_keep(
-    statuses: &[ServiceStatus],
-    now: Timestamp,
-    interval: Duration,
-) -> Vec<ServiceStatusId> {
+pub fn rows_to_keep(statuses: &[ServiceStatus], now: Timestamp, interval: Duration) -> Vec<ServiceStatusId> {
     let places = of(statuses, Timestamp::default(), interval);
     let recently = now.minus(interval.saturating_mul(OVERLAP_HEARTBEATS));
     let is_unsettled =

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::ids::{InstanceId, ServiceStatusId};
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::time::Timestamp;
+use crate::ids::{InstanceId, ServiceStatusId};
+use crate::service::instances::capabilities::Capabilities;
+use crate::time::Timestamp;
 
 /// The capability of an instance that holds a coordinator lease. It is considered gone once the lease is lost.
-pub const LEASE: &str = "lease";
+pub(crate) const LEASE: &str = "lease";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Health {
@@ -66,7 +66,7 @@ pub struct ServiceStatus {
 
 impl ServiceStatus {
     /// The capabilities of the last heartbeat.
-    pub(crate) fn reported(&self) -> Capabilities {
+    pub fn reported(&self) -> Capabilities {
         Capabilities::from_map(&self.capabilities)
     }
 
@@ -81,7 +81,7 @@ impl ServiceStatus {
 #[cfg(test)]
 impl ServiceStatus {
     /// An instance that has run for this range of microseconds.
-    pub(super) fn example(service: &str, host: &str, health: Health, (from, to): (i64, i64)) -> Self {
+    pub fn example(service: &str, host: &str, health: Health, (from, to): (i64, i64)) -> Self {
         Self {
             id: ServiceStatusId::random(),
             service_name: service.to_owned(),
@@ -96,7 +96,7 @@ impl ServiceStatus {
         }
     }
 
-    pub(super) fn with(mut self, capability: &str, value: &str) -> Self {
+    pub fn with(mut self, capability: &str, value: &str) -> Self {
         self.capabilities.insert(capability.to_owned(), value.to_owned());
         self
     }

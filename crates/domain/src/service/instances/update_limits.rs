@@ -6,30 +6,30 @@
 
 use std::time::Duration;
 
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
+use crate::service::instances::capabilities::Capabilities;
+use crate::service::instances::status::{Health, ServiceStatus};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct UpdateLimits {
-    pub(crate) maintenance: bool,
-    pub(crate) rate: Option<Rate>,
+pub struct UpdateLimits {
+    pub maintenance: bool,
+    pub rate: Option<Rate>,
 }
 
 /// The limit for each project. The stricter one sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rate {
-    pub(crate) per_second: u32,
-    pub(crate) burst: u32,
+pub struct Rate {
+    pub per_second: u32,
+    pub burst: u32,
 }
 
 impl UpdateLimits {
     /// A `per_second` of zero is no limit.
-    pub(crate) fn new(maintenance: bool, per_second: u32, burst: u32) -> Self {
+    pub fn new(maintenance: bool, per_second: u32, burst: u32) -> Self {
         Self { maintenance, rate: (per_second > 0).then_some(Rate { per_second, burst }) }
     }
 
     /// Adds the limits that are set to an api's capabilities.
-    pub(crate) fn report(self, capabilities: &mut Capabilities) {
+    pub fn report(self, capabilities: &mut Capabilities) {
         capabilities.is_in_maintenance = self.maintenance;
         capabilities.rate_limit = self.rate.map(|rate| rate.per_second);
         capabilities.rate_burst = self.rate.map(|rate| rate.burst);
@@ -47,7 +47,7 @@ impl UpdateLimits {
 
     /// The limits of the running `apis`, and of an API in this process, or else those of the last one that ran. An API
     /// has crashed if its heartbeat is `silence` behind the latest, or if another has since started on its host.
-    pub(crate) fn in_force(apis: &[ServiceStatus], own: Option<Self>, silence: Duration) -> Option<Self> {
+    pub fn in_force(apis: &[ServiceStatus], own: Option<Self>, silence: Duration) -> Option<Self> {
         let Some(latest) = apis.iter().max_by_key(|api| api.heartbeated_at) else { return own };
         let is_running = |api: &&ServiceStatus| {
             let is_successor = |other: &ServiceStatus| {
@@ -67,8 +67,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::domain::ids::{InstanceId, ServiceStatusId};
-    use crate::domain::time::Timestamp;
+    use crate::ids::{InstanceId, ServiceStatusId};
+    use crate::time::Timestamp;
 
     const OFF: UpdateLimits = UpdateLimits { maintenance: false, rate: None };
     const PAUSED: UpdateLimits = UpdateLimits { maintenance: true, rate: None };

@@ -4,55 +4,55 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::places;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::time::Timestamp;
+use crate::service::instances::capabilities::Capabilities;
+use crate::service::instances::places;
+use crate::service::instances::status::{Health, ServiceStatus};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::time::Timestamp;
 
 /// An instance is DOWN once it has missed this many heartbeats.
-pub(crate) const MAX_MISSED_HEARTBEATS: u32 = 3;
+pub const MAX_MISSED_HEARTBEATS: u32 = 3;
 /// The services that every deployment needs.
 const REQUIRED: [&str; 5] = ["api", "central", "mdns", "producer", "worker"];
 /// The end of the remedy for a producer that is gone for good.
-pub(super) const REPLACE_VOTER: &str = ", and replace its Raft voter as `ordain status` then says";
+pub(crate) const REPLACE_VOTER: &str = ", and replace its Raft voter as `ordain status` then says";
 
 /// A service on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct HostService {
-    pub(crate) service: String,
-    pub(crate) host: String,
+pub struct HostService {
+    pub service: String,
+    pub host: String,
     /// That of [`Health::as_str`].
-    pub(crate) status: &'static str,
+    pub status: &'static str,
     /// The instance has gone, and nothing has taken its place.
     #[serde(skip)]
-    pub(super) is_missing: bool,
+    pub is_missing: bool,
     /// The instance of a cluster has started so recently that the others may not have checked it again.
     #[serde(skip)]
-    pub(crate) is_new: bool,
+    pub is_new: bool,
     /// Those of the instance's last heartbeat.
     #[serde(skip)]
-    pub(super) capabilities: Capabilities,
+    pub capabilities: Capabilities,
 }
 
 impl HostService {
-    pub(super) fn place(&self) -> String {
+    pub fn place(&self) -> String {
         format!("{} on {}", self.service, self.host)
     }
 
-    pub(crate) fn is_on_equal_host(&self) -> bool {
+    pub fn is_on_equal_host(&self) -> bool {
         self.capabilities.is_equal_host
     }
 
-    pub(crate) fn is(&self, health: Health) -> bool {
+    pub fn is(&self, health: Health) -> bool {
         self.status == health.as_str()
     }
 }
 
 /// Returns the state of each service on each host: that of a running instance, or else of the last one. It leaves
 /// out those that another host has replaced.
-pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Duration) -> Vec<HostService> {
+pub fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Duration) -> Vec<HostService> {
     // Silence counts from the newest heartbeat of all. If they all stop together, all instances are then DOWN at the
     // same moment, and none is blamed for being the first.
     let silence = interval.saturating_mul(MAX_MISSED_HEARTBEATS);
@@ -72,7 +72,7 @@ pub(crate) fn services(statuses: &[ServiceStatus], now: Timestamp, interval: Dur
 }
 
 /// A service without any instance is critical. An instance that has failed or is missing beside others is a warning.
-pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Vec<Finding> {
+pub fn service_findings(services: &[HostService], has_broker: bool) -> Vec<Finding> {
     let has = |name: &str, health| services.iter().any(|one| one.service == name && one.is(health));
     let has_unit_per_service = has_broker && !services.iter().any(HostService::is_on_equal_host);
     let start = |name: &str| {
@@ -124,7 +124,7 @@ pub(crate) fn service_findings(services: &[HostService], has_broker: bool) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::problems::check::Level;
+    use crate::service::problems::check::Level;
 
     fn instance(service: &str, host: &str, health: Health, at: i64) -> ServiceStatus {
         ServiceStatus::example(service, host, health, (0, at))

@@ -8,15 +8,15 @@
 
 use std::time::Duration;
 
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
+use crate::ids::ZoneId;
+use crate::service::periodic::shard::Shard;
+use crate::service::periodic::shard_lease::ShardLease;
+use crate::time::Timestamp;
 
 const SHARDS: u128 = Shard::COUNT as u128;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct AuditCursor {
+pub struct AuditCursor {
     /// The time of one round. Zero if the cursor does not follow the clock.
     period: Duration,
     /// The number of shards whose time had come at the last call, counted from the epoch.
@@ -30,26 +30,26 @@ pub(crate) struct AuditCursor {
 
 impl AuditCursor {
     /// A round takes nine tenths of `interval`, which leaves time for the repair.
-    pub(crate) fn new(interval: Duration, now: Timestamp) -> Self {
+    pub fn new(interval: Duration, now: Timestamp) -> Self {
         let period = interval - interval / 10;
         let seen = shards_until(period, now);
         Self { period, seen, next: u16::try_from(seen % SHARDS).unwrap_or(0), after: None, due: 0 }
     }
 
     /// Makes the shards due whose time has come.
-    pub(crate) fn tick(&mut self, now: Timestamp) {
+    pub fn tick(&mut self, now: Timestamp) {
         let before = std::mem::replace(&mut self.seen, shards_until(self.period, now));
         let due = u128::from(self.due) + self.seen.saturating_sub(before);
         self.due = u16::try_from(due.min(SHARDS)).unwrap_or(Shard::COUNT);
     }
 
     /// Makes all shards due.
-    pub(crate) const fn hurry(&mut self) {
+    pub const fn hurry(&mut self) {
         self.due = Shard::COUNT;
         self.after = None;
     }
 
-    pub(crate) const fn is_behind(&self) -> bool {
+    pub const fn is_behind(&self) -> bool {
         self.due > 0
     }
 
@@ -59,7 +59,7 @@ impl AuditCursor {
     }
 
     /// The due parts of `leases`, and the zone after which to continue.
-    pub(crate) fn page(&self, leases: &[ShardLease]) -> (Vec<ShardLease>, Option<ZoneId>) {
+    pub fn page(&self, leases: &[ShardLease]) -> (Vec<ShardLease>, Option<ZoneId>) {
         let due_part = |lease: &ShardLease| {
             let first = Shard::try_from(lease.first.number().max(self.next)).ok()?;
             let last = Shard::try_from(lease.last.number().min(self.end().checked_sub(1)?)).ok()?;
@@ -69,7 +69,7 @@ impl AuditCursor {
     }
 
     /// Moves past a page that ended at the zone `after`, or that had all remaining zones.
-    pub(crate) fn advance(&mut self, after: Option<ZoneId>) {
+    pub fn advance(&mut self, after: Option<ZoneId>) {
         let reached = after.map_or(self.end(), |zone| Shard::of(zone).number());
         self.due = self.due.saturating_sub(reached.saturating_sub(self.next));
         self.next = reached % Shard::COUNT;
@@ -78,7 +78,7 @@ impl AuditCursor {
 }
 
 /// True if `held` has a shard that none of `before` has.
-pub(crate) fn has_other_shards(held: &[ShardLease], before: &[ShardLease]) -> bool {
+pub fn has_other_shards(held: &[ShardLease], before: &[ShardLease]) -> bool {
     let was_held =
         |shard: u16| before.iter().any(|one| (one.first.number()..=one.last.number()).contains(&shard));
     held != before && !held.iter().flat_map(|one| one.first.number()..=one.last.number()).all(was_held)

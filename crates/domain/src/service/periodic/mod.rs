@@ -1,6 +1,6 @@
 //! How periodic work is divided among producers, and takes effect once.
 
-pub(crate) mod audit_cursor;
+pub mod audit_cursor;
 pub mod shard;
 pub mod shard_lease;
 pub mod tick;

@@ -7,7 +7,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::domain::ids::ZoneId;
+use crate::ids::ZoneId;
 
 /// An out-of-range shard number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]

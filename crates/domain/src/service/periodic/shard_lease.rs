@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::service::periodic::shard::Shard;
+use crate::service::periodic::shard::Shard;
 
 /// A contiguous range of shards held under one fencing token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::domain::service::periodic::shard_lease::ShardLease;
+use crate::service::periodic::shard_lease::ShardLease;
 
 /// The idempotency key of one task run.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -44,7 +44,7 @@ impl fmt::Display for Tick {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::periodic::shard::Shard;
+    use crate::service::periodic::shard::Shard;
 
     #[test]
     fn runs_differ_by_task_shards_tokens_epoch_and_number() {

@@ -10,18 +10,18 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
-use crate::domain::time::Timestamp;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::suggestion::suggest;
+use crate::time::Timestamp;
 
 /// The subject of the alarm for an overdue backup.
-pub(crate) const BACKUP: &str = "backup";
+pub const BACKUP: &str = "backup";
 /// A restart or a reload briefly causes some of the states that are reported as problems. Such a state is reported only
 /// after it has lasted this many heartbeat intervals, which is one minute by default.
-pub(crate) const GRACE_HEARTBEATS: u32 = 6;
+pub const GRACE_HEARTBEATS: u32 = 6;
 /// Signatures are renewed while they have more time left than this.
-pub(crate) const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
+pub const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
 /// A disk is nearly full below this, unless a tenth of it is free.
 const MIN_FREE_BYTES: u64 = 200 << 20;
 
@@ -30,48 +30,48 @@ const MAX_DELAY: Duration = Duration::from_secs(120);
 
 /// A failure that a check has seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Failure {
-    pub(crate) reason: String,
+pub struct Failure {
+    pub reason: String,
     /// How long failures must last, without any check succeeding, to raise the alarm.
-    pub(crate) grace: Duration,
+    pub grace: Duration,
     /// The interval of the check.
-    pub(crate) interval: Duration,
+    pub interval: Duration,
 }
 
 impl Failure {
     /// When the failure stops counting, unless a check sees it again.
-    pub(crate) fn expires_at(&self, now: Timestamp) -> Timestamp {
+    pub fn expires_at(&self, now: Timestamp) -> Timestamp {
         expiry(self.interval, now)
     }
 }
 
 /// When the result of a check with this interval stops counting.
-pub(crate) fn expiry(interval: Duration, now: Timestamp) -> Timestamp {
+pub fn expiry(interval: Duration, now: Timestamp) -> Timestamp {
     now.plus(interval.saturating_mul(3).saturating_add(MAX_DELAY))
 }
 
 /// A raised alarm.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Alarm {
-    pub(crate) reason: String,
-    pub(crate) since: Timestamp,
+pub struct Alarm {
+    pub reason: String,
+    pub since: Timestamp,
 }
 
 /// The newest backup that has succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LastBackup {
-    pub(crate) at: Timestamp,
-    pub(crate) place: String,
+pub struct LastBackup {
+    pub at: Timestamp,
+    pub place: String,
 }
 
-pub(crate) fn backup_finding(reason: &str) -> Finding {
+pub fn backup_finding(reason: &str) -> Finding {
     let fix = "run `systemctl start ordain-db-backup.service` or `ordain db backup FILE`, and see the log of the timer \
                or job that should run it";
     Finding::new(Check::Backup, reason, fix)
 }
 
 /// The finding for the disk of `folder`, if it is nearly full.
-pub(crate) fn disk_finding(folder: &str, free: u64, size: u64) -> Option<Finding> {
+pub fn disk_finding(folder: &str, free: u64, size: u64) -> Option<Finding> {
     (free < MIN_FREE_BYTES.min(size / 10)).then(|| {
         let problem = format!("the disk of {folder} is nearly full, with {} MiB free", free >> 20);
         Finding::new(
@@ -84,7 +84,7 @@ pub(crate) fn disk_finding(folder: &str, free: u64, size: u64) -> Option<Finding
 }
 
 /// Describes the lack of a backup, if one is overdue. The age counts from `expected_since` at the earliest.
-pub(crate) fn overdue_backup(
+pub fn overdue_backup(
     last: Option<&LastBackup>,
     expected_since: Timestamp,
     max_age: Duration,

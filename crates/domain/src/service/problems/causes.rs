@@ -3,14 +3,14 @@
 //! The database has most problems. But a process that lacks the database or the broker, or refuses to serve, cannot
 //! store that. It only looks stopped there, and so does every process whose heartbeats take the same way.
 
-use crate::domain::service::guards::open_apis;
-use crate::domain::service::instances::conditions::{
+use crate::service::guards::open_apis;
+use crate::service::instances::conditions::{
     AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS,
 };
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::fault_kinds;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::replication::{Protection, Replication};
+use crate::service::problems::check::Check;
+use crate::service::problems::fault_kinds;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::replication::{Protection, Replication};
 
 const DATABASE_FIX: &str = "start or repair the database, or free space on its disk, and Ordain resumes by itself; \
     if it runs, check that its name resolves, and that `max_connections`, or a pooler's `default_pool_size`, is above \
@@ -45,12 +45,12 @@ pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reas
 }
 
 /// The finding for a database from which the problems could not be read.
-pub(crate) fn unreadable_database(problem: String) -> Finding {
+pub fn unreadable_database(problem: String) -> Finding {
     Finding::new(Check::Database, problem, DATABASE_FIX)
 }
 
 /// The finding for a database whose commits wait for a standby. The heartbeats cease then, too.
-pub(crate) fn missing_standby(replication: &Replication) -> Option<Finding> {
+pub fn missing_standby(replication: &Replication) -> Option<Finding> {
     let names = &replication.standby_names;
     let problem =
         format!("writes wait, because too few of synchronous_standby_names ({names}) are connected");
@@ -61,7 +61,7 @@ pub(crate) fn missing_standby(replication: &Replication) -> Option<Finding> {
 
 /// The finding for a database without a schema. It advises no migration: in the replacement of a lost database, that
 /// would stop the name servers that still answer from memory.
-pub(crate) fn empty_database() -> Finding {
+pub fn empty_database() -> Finding {
     Finding::new(
         Check::Database,
         String::from("cannot read the database: it is empty"),
@@ -71,7 +71,7 @@ pub(crate) fn empty_database() -> Finding {
 }
 
 /// The finding for a database whose schema is older than this binary's, as it is early in an upgrade.
-pub(crate) fn old_schema(found: u32, wanted: u32) -> Finding {
+pub fn old_schema(found: u32, wanted: u32) -> Finding {
     Finding::new(
         Check::Database,
         format!("cannot read the database: its schema version is {found}, but this release needs {wanted}"),
@@ -81,7 +81,7 @@ pub(crate) fn old_schema(found: u32, wanted: u32) -> Finding {
 }
 
 /// The finding for a request for the problems that has failed with this type of error.
-pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
+pub fn failed_request(kind: &str, problem: String) -> Finding {
     let ask_there = "run `ordain status` on the server, or on a host of central, which shows the cause";
     match kind {
         fault_kinds::DATABASE_UNAVAILABLE => unreadable_database(problem),
@@ -99,7 +99,7 @@ pub(crate) fn failed_request(kind: &str, problem: String) -> Finding {
 /// The findings for the lesser conditions of a process that has just started. [`combine`] leaves those to the
 /// heartbeats, which report only a lasting one. But right after a start, a wrong setting is the likely cause, and the
 /// operator is about to restart the next host.
-pub(crate) fn after_start(stored: &[Finding], host: &str, failing: &[(String, String)]) -> Vec<Finding> {
+pub fn after_start(stored: &[Finding], host: &str, failing: &[(String, String)]) -> Vec<Finding> {
     let lesser = failing.iter().filter(|(condition, _)| CAUSES.iter().all(|(name, ..)| name != condition));
     let found = lesser.map(|(condition, reason)| condition_finding("the process", host, condition, reason));
     found.filter(|own| !stored.iter().any(|one| one.is_same_problem(own))).collect()
@@ -107,7 +107,7 @@ pub(crate) fn after_start(stored: &[Finding], host: &str, failing: &[(String, St
 
 /// Returns the whole list, the gravest first. `stored` is `None` for a process that does not read the database.
 /// `failing` has the health conditions that fail in the process on `host`, with their reasons.
-pub(crate) fn combine(
+pub fn combine(
     stored: Option<Vec<Finding>>,
     host: &str,
     failing: &[(impl AsRef<str>, String)],

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// How grave a problem is. The value is the exit code of a Nagios plugin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum Level {
+pub enum Level {
     Ok = 0,
     Warning = 1,
     Critical = 2,
@@ -21,7 +21,7 @@ pub(crate) enum Level {
 }
 
 impl Level {
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Ok => "OK",
             Self::Warning => "WARNING",
@@ -36,23 +36,23 @@ macro_rules! checks {
         /// A kind of problem. It is sent and shown by its name, which never changes.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(from = "String", into = "&str")]
-        pub(crate) enum Check {
+        pub enum Check {
             $(#[doc = $when] $check,)*
             $($other,)*
         }
 
         impl Check {
             /// The checks that a running deployment makes by itself, each with when it finds a problem.
-            pub(crate) const WATCHED: &[(Self, &str)] = &[$((Self::$check, $when),)*];
+            pub const WATCHED: &[(Self, &str)] = &[$((Self::$check, $when),)*];
 
-            pub(crate) const fn name(self) -> &'static str {
+            pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$check => $name,)*
                     $(Self::$other => $other_name,)*
                 }
             }
 
-            pub(crate) const fn level(self) -> Level {
+            pub const fn level(self) -> Level {
                 match self {
                     $(Self::$check => Level::$level,)*
                     _ => Level::Warning,
@@ -159,7 +159,7 @@ checks! {
 
 impl Check {
     /// True for the problems during which a process cannot make or answer other checks.
-    pub(crate) const fn stops_a_process(self) -> bool {
+    pub const fn stops_a_process(self) -> bool {
         matches!(self, Self::Waiting | Self::Database | Self::Broker | Self::Service)
     }
 }
@@ -182,7 +182,7 @@ mod tests {
     #[test]
     fn reference_lists_every_watched_check() {
         const HEAD: &str = "| Problem | Level | When |\n|---|---|---|\n";
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/diagnostics.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/diagnostics.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (before, rest) = page.split_once(HEAD).unwrap();
         let (listed, after) = rest.split_once("\n\n").unwrap();

@@ -7,20 +7,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::domain::service::instances::capabilities::Capabilities;
-use crate::domain::service::instances::status::ServiceStatus;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
+use crate::service::instances::capabilities::Capabilities;
+use crate::service::instances::status::ServiceStatus;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
-pub(crate) const POLICY_FIX: &str =
+pub const POLICY_FIX: &str =
     "give every api and central the same [policy] section and files, and reload them";
 /// The heartbeat intervals that a rolling change may take from one host to the next.
-pub(crate) const ROLLING_HEARTBEATS: u32 = 30;
+pub const ROLLING_HEARTBEATS: u32 = 30;
 
 type Values = BTreeMap<String, String>;
 
 /// Returns a problem for each key that differs, and one for the policy.
-pub(super) fn findings(running: &[(&ServiceStatus, Capabilities)]) -> Vec<Finding> {
+pub(crate) fn findings(running: &[(&ServiceStatus, Capabilities)]) -> Vec<Finding> {
     // Some keys belong to several groups, and each counts once.
     let mut found = BTreeMap::new();
     for group in BTreeSet::from_iter(running.iter().flat_map(|(_, reported)| reported.settings.keys())) {
@@ -67,7 +67,7 @@ fn settled<'a, T>(
 }
 
 /// If the values of any instances conflict, lists their hosts by value.
-pub(super) fn conflict(
+pub(crate) fn conflict(
     values: &[(&ServiceStatus, &str)],
     conflicts: fn(&str, &str) -> bool,
 ) -> Option<String> {
@@ -85,7 +85,7 @@ pub(super) fn conflict(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::instances::status::Health;
+    use crate::service::instances::status::Health;
 
     #[test]
     fn key_differs_only_within_a_group_that_has_settled() {

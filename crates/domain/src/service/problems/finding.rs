@@ -7,33 +7,33 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::service::problems::check::{Check, Level};
+use crate::service::problems::check::{Check, Level};
 
 /// A problem, with its cause and its remedy. It contains no secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Finding {
-    pub(crate) check: Check,
+pub struct Finding {
+    pub check: Check,
     /// What is wrong, and where.
-    pub(crate) problem: String,
+    pub problem: String,
     /// The key or command that corrects it.
-    pub(crate) fix: String,
+    pub fix: String,
     /// Tells the findings of one check apart, and stays the same while their text changes. It is not sent, because the
     /// layout on the wire has no field for it.
     #[serde(skip)]
-    pub(crate) subject: String,
+    pub subject: String,
 }
 
 impl Finding {
-    pub(crate) fn new(check: Check, problem: impl Into<String>, fix: impl Into<String>) -> Self {
+    pub fn new(check: Check, problem: impl Into<String>, fix: impl Into<String>) -> Self {
         Self { check, problem: problem.into(), fix: fix.into(), subject: String::new() }
     }
 
     /// Sets the subject, which is needed if the check can find several problems at a time.
-    pub(crate) fn about(self, subject: impl Into<String>) -> Self {
+    pub fn about(self, subject: impl Into<String>) -> Self {
         Self { subject: subject.into(), ..self }
     }
 
-    pub(crate) fn is_same_problem(&self, other: &Self) -> bool {
+    pub fn is_same_problem(&self, other: &Self) -> bool {
         self.check == other.check && self.subject == other.subject
     }
 }
@@ -46,11 +46,11 @@ impl fmt::Display for Finding {
 
 /// A finding as the commands print it. The check is text, because it may come from the API of a later release.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct ShownFinding {
-    pub(crate) check: String,
-    pub(crate) level: Level,
-    pub(crate) problem: String,
-    pub(crate) fix: String,
+pub struct ShownFinding {
+    pub check: String,
+    pub level: Level,
+    pub problem: String,
+    pub fix: String,
 }
 
 impl From<Finding> for ShownFinding {
@@ -61,11 +61,11 @@ impl From<Finding> for ShownFinding {
 
 /// Counts for how many passes in a row a periodic check has found each problem.
 #[derive(Debug, Default)]
-pub(crate) struct Streaks(BTreeMap<(Check, String), u32>);
+pub struct Streaks(BTreeMap<(Check, String), u32>);
 
 impl Streaks {
     /// Records what a pass has found, and returns the problems that have lasted for the `passes` of their check.
-    pub(crate) fn lasting(&mut self, mut found: Vec<Finding>, passes: fn(Check) -> u32) -> Vec<Finding> {
+    pub fn lasting(&mut self, mut found: Vec<Finding>, passes: fn(Check) -> u32) -> Vec<Finding> {
         let before = std::mem::take(&mut self.0);
         found.retain(|one| {
             let key = (one.check, one.subject.clone());

@@ -2,26 +2,26 @@
 
 use std::path::Path;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::{ALIAS_COMMENT, PROJECT_COMMENT, to_zone_file};
-use crate::domain::ids::ProjectId;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::zone::delta::RrSet;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::{ALIAS_COMMENT, PROJECT_COMMENT, to_zone_file};
+use crate::ids::ProjectId;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::zone::delta::RrSet;
 
 const MAX_NAMED_ZONES: usize = 10;
 
 /// What an import needs beside a zone's served records.
 #[derive(Debug, Default)]
-pub(crate) struct Unserved {
-    pub(crate) project: Option<ProjectId>,
-    pub(crate) aliases: Vec<(Name, RrSet)>,
+pub struct Unserved {
+    pub project: Option<ProjectId>,
+    pub aliases: Vec<(Name, RrSet)>,
 }
 
 impl Unserved {
     /// The lines for the zone's file.
-    pub(crate) fn comments(&self) -> String {
+    pub fn comments(&self) -> String {
         let mut lines = Vec::new();
         for (name, set) in &self.aliases {
             let ttl = set.ttl.map(|ttl| format!(" {ttl}")).unwrap_or_default();
@@ -39,22 +39,22 @@ impl Unserved {
 
 /// Why importing a zone's file does not bring the zone back as it was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Caveat {
+pub enum Caveat {
     Signed,
     Secondary,
 }
 
 impl Caveat {
-    pub(crate) const ALL: [Self; 2] = [Self::Signed, Self::Secondary];
+    pub const ALL: [Self; 2] = [Self::Signed, Self::Secondary];
 
-    pub(crate) const fn word(self) -> &'static str {
+    pub const fn word(self) -> &'static str {
         match self {
             Self::Signed => "signed",
             Self::Secondary => "secondary",
         }
     }
 
-    pub(crate) const fn advice(self) -> &'static str {
+    pub const fn advice(self) -> &'static str {
         match self {
             Self::Signed => "A signed zone returns unsigned, so first remove its DS records at the parent",
             Self::Secondary => "Do not import a secondary zone, but create it again with its masters",
@@ -62,7 +62,7 @@ impl Caveat {
     }
 }
 
-pub(crate) fn failure_finding(file: &Path, error: &str) -> Finding {
+pub fn failure_finding(file: &Path, error: &str) -> Finding {
     let problem = format!(
         "the local copy {} is not kept current, so DNS depends on the database: {error}",
         file.display()
@@ -72,14 +72,14 @@ pub(crate) fn failure_finding(file: &Path, error: &str) -> Finding {
     Finding::new(Check::LocalCopy, problem, fix)
 }
 
-pub(crate) fn damage_finding() -> Finding {
+pub fn damage_finding() -> Finding {
     let problem = "the local copy is damaged, so some zones can get SERVFAIL without the database";
     let fix = "bring the database back, and Ordain rebuilds the copy; check the disk. Meanwhile, stop this host only \
                if others answer for all zones";
     Finding::new(Check::LocalCopy, problem, fix)
 }
 
-pub(crate) fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
+pub fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
     let problem = format!("the local copy {} was unusable, and has been made anew: {reason}", file.display());
     let fix = "check its disk, unless the file was replaced or is from another release. The old file has the extension \
                .former, and you can delete it. This warning ends after ten minutes";
@@ -87,7 +87,7 @@ pub(crate) fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
 }
 
 /// The finding for the zones that were saved in `folder`, if there are any.
-pub(crate) fn lost_finding(folder: &Path, zones: &[(Name, Option<Caveat>)]) -> Option<Finding> {
+pub fn lost_finding(folder: &Path, zones: &[(Name, Option<Caveat>)]) -> Option<Finding> {
     let names = zones.iter().take(MAX_NAMED_ZONES).map(|(name, caveat)| match caveat {
         Some(caveat) => format!("{name} ({})", caveat.word()),
         None => name.to_string(),

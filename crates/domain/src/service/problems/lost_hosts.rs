@@ -1,15 +1,15 @@
 //! Reports the loss of a host as one problem, in place of its many effects.
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::Pool;
-use crate::domain::service::instances::status::Health;
-use crate::domain::service::instances::verdict::{HostService, REPLACE_VOTER};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::servers;
+use crate::dns::host_port::HostPort;
+use crate::pool::Pool;
+use crate::service::instances::status::Health;
+use crate::service::instances::verdict::{HostService, REPLACE_VOTER};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::servers;
 
 /// Adds a problem for each lost host, and removes those of its services, its Raft member and its name server.
-pub(crate) fn summarize(found: &mut Vec<Finding>, services: &[HostService], pools: &[Pool]) {
+pub fn summarize(found: &mut Vec<Finding>, services: &[HostService], pools: &[Pool]) {
     // Without any heartbeat, the cause is not a single host.
     if !services.iter().any(|one| one.is(Health::Up)) {
         return;
@@ -91,8 +91,8 @@ mod tests {
     use super::Check::{Coordinator, Host, Instance, NameServer};
     use super::Health::{Down, Stopped, Up};
     use super::*;
-    use crate::domain::pool::ns_addresses::tests::pool;
-    use crate::domain::service::instances::capabilities::Capabilities;
+    use crate::pool::ns_addresses::tests::pool;
+    use crate::service::instances::capabilities::Capabilities;
 
     #[test]
     fn only_a_wholly_missing_host_replaces_its_effects() {

@@ -1,14 +1,14 @@
 //! The problems that an operator is told about, and the checks that find them.
 
-pub(crate) mod alarm;
-pub(crate) mod causes;
-pub(crate) mod check;
-pub(crate) mod differences;
-pub(crate) mod fault_kinds;
-pub(crate) mod finding;
-pub(crate) mod local_copy;
-pub(crate) mod lost_hosts;
-pub(crate) mod own_host;
-pub(crate) mod replication;
-pub(crate) mod servers;
-pub(crate) mod setup;
+pub mod alarm;
+pub mod causes;
+pub mod check;
+pub mod differences;
+pub mod fault_kinds;
+pub mod finding;
+pub mod local_copy;
+pub mod lost_hosts;
+pub mod own_host;
+pub mod replication;
+pub mod servers;
+pub mod setup;

@@ -9,39 +9,39 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::local_copy;
-use crate::domain::service::problems::setup::on_host;
-use crate::domain::time::Timestamp;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::local_copy;
+use crate::service::problems::setup::on_host;
+use crate::time::Timestamp;
 
 /// The state of a process's name server.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DnsState {
+pub struct DnsState {
     /// False while it is starting, or answers only with SERVFAIL.
-    pub(crate) answers: bool,
+    pub answers: bool,
     /// The seconds since it has last read the changes in its database.
-    pub(crate) data_age_seconds: Option<u64>,
+    pub data_age_seconds: Option<u64>,
     /// Unset unless it has a complete local copy of the zones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) local_copy: Option<CopyState>,
+    pub local_copy: Option<CopyState>,
 }
 
 /// The state of a name server's local copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CopyState {
+pub struct CopyState {
     /// The seconds since it last had every change of the database.
-    pub(crate) age_seconds: u64,
+    pub age_seconds: u64,
     /// When the first signature of a primary zone expires, in seconds since 1970.
-    pub(crate) first_signature_expiry: Option<i64>,
+    pub first_signature_expiry: Option<i64>,
     /// True from a read that has met damage until the copy is rebuilt.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_damaged: bool,
+    pub is_damaged: bool,
 }
 
 impl DnsState {
     /// The state of a name server of which nothing else is known.
-    pub(crate) const fn answering(answers: bool) -> Self {
+    pub const fn answering(answers: bool) -> Self {
         Self { answers, data_age_seconds: None, local_copy: None }
     }
 
@@ -70,7 +70,7 @@ impl fmt::Display for DnsState {
 }
 
 /// The problem of a host without its database, whose signatures expire before `soon`.
-pub(crate) fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Option<Finding> {
+pub fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Option<Finding> {
     let at = dns.first_signature_expiry().filter(|at| *at < soon)?;
     let problem =
         format!("nothing renews the signatures on {host}, and the first is valid until {}", at.to_text());
@@ -82,13 +82,13 @@ pub(crate) fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Opti
 }
 
 /// The problem of a host with a damaged copy, which no heartbeat can store while the database is down.
-pub(crate) fn damage_finding(host: &str, dns: DnsState) -> Option<Finding> {
+pub fn damage_finding(host: &str, dns: DnsState) -> Option<Finding> {
     dns.local_copy?.is_damaged.then(|| on_host(local_copy::damage_finding(), host))
 }
 
 /// What is known of the process that the configuration describes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum ProcessState {
+pub enum ProcessState {
     /// It answers its health check, or nothing speaks against it.
     Running,
     Stopped,
@@ -99,7 +99,7 @@ pub(crate) enum ProcessState {
 }
 
 /// The problem of this host, if it has one. `dns` is `None` if the process has no name server.
-pub(crate) fn finding(host: &str, process: &ProcessState, dns: Option<DnsState>) -> Option<Finding> {
+pub fn finding(host: &str, process: &ProcessState, dns: Option<DnsState>) -> Option<Finding> {
     const RESTART: &str = "start or restart it (`systemctl restart ordain`, or its own unit); if that fails, `journalctl -p warning` and \
                            `ordain doctor` show the cause, such as a wrong [health] listen";
     let state = match process {

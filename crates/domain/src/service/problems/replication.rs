@@ -4,31 +4,31 @@ use std::fmt;
 
 /// The replication of a primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Replication {
+pub struct Replication {
     /// `synchronous_standby_names`.
-    pub(crate) standby_names: String,
+    pub standby_names: String,
     /// `synchronous_commit` in Ordain's sessions.
-    pub(crate) synchronous_commit: String,
-    pub(crate) standbys: Vec<Standby>,
+    pub synchronous_commit: String,
+    pub standbys: Vec<Standby>,
 }
 
 /// A connected standby. A part is `None` if it is unknown, or hidden from the role.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Standby {
+pub struct Standby {
     /// Its `application_name`.
-    pub(crate) name: String,
+    pub name: String,
     /// It is a backup tool or a logical subscriber, and so cannot be promoted.
-    pub(crate) is_tool: bool,
+    pub is_tool: bool,
     /// `sync_state` in `pg_stat_replication`.
-    pub(crate) sync_state: Option<String>,
+    pub sync_state: Option<String>,
     /// The WAL that is not yet on its disk.
-    pub(crate) missing_bytes: Option<i64>,
-    pub(crate) replay_lag_millis: Option<i64>,
+    pub missing_bytes: Option<i64>,
+    pub replay_lag_millis: Option<i64>,
 }
 
 /// What a fail-over means for acknowledged changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Protection {
+pub enum Protection {
     /// No standby is connected or required.
     SingleServer,
     /// Commits wait for no standby, because none is named.
@@ -45,7 +45,7 @@ pub(crate) enum Protection {
 }
 
 impl Replication {
-    pub(crate) fn protection(&self) -> Protection {
+    pub fn protection(&self) -> Protection {
         if self.standby_names.trim().is_empty() {
             return if self.standbys.is_empty() { Protection::SingleServer } else { Protection::NoneNamed };
         }

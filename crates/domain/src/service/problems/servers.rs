@@ -1,13 +1,13 @@
 //! The problems of a pool's name servers and targets.
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::pool::{Nameserver, Pool, ns_addresses};
-use crate::domain::service::problems::alarm::{Alarm, GRACE_HEARTBEATS};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{Problem, Source};
+use crate::dns::host_port::HostPort;
+use crate::pool::{Nameserver, Pool, ns_addresses};
+use crate::service::problems::alarm::{Alarm, GRACE_HEARTBEATS};
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::suggestion::suggest;
+use crate::time::Timestamp;
+use crate::zone::problem::{Problem, Source};
 
 pub(crate) const RELOAD: &str = "run `systemctl reload ordain` (or `ordain@central`) on each host of central; without a [pools] file, \
     edit one from `ordain pool generate --file FILE`, and run `ordain pool update --file FILE`";
@@ -16,48 +16,48 @@ const BAD_KEY: &str = "cannot be queried with its TSIG key";
 
 /// Why the probe of a name server has failed. It is sent and stored as one text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ProbeFailure {
+pub struct ProbeFailure {
     /// What is wrong, as a predicate.
-    pub(crate) summary: String,
-    pub(crate) error: Option<String>,
+    pub summary: String,
+    pub error: Option<String>,
 }
 
 impl ProbeFailure {
-    pub(crate) fn bad_key(error: String) -> Self {
+    pub fn bad_key(error: String) -> Self {
         Self { summary: BAD_KEY.to_owned(), error: Some(error) }
     }
 
-    pub(crate) fn check(&self) -> Check {
+    pub fn check(&self) -> Check {
         if self.summary == BAD_KEY { Check::TsigKey } else { Check::NameServer }
     }
 
-    pub(crate) fn to_stored(&self) -> String {
+    pub fn to_stored(&self) -> String {
         format!("{}{}", self.summary, after_colon(self.error.as_deref()))
     }
 
-    pub(crate) fn from_stored(text: &str) -> Self {
+    pub fn from_stored(text: &str) -> Self {
         let (summary, error) = text.split_once(": ").map_or((text, None), |(start, end)| (start, Some(end)));
         Self { summary: summary.to_owned(), error: error.map(str::to_owned) }
     }
 }
 
-pub(crate) const KEY_FIX: &str = "give the server the name, algorithm and secret of the key that its `tsigkey_id` names \
+pub const KEY_FIX: &str = "give the server the name, algorithm and secret of the key that its `tsigkey_id` names \
     (`GET /v2/tsigkeys`), or correct `tsigkey_id` in the pool file";
 
 /// The problems that a name server or target has with any zone.
 #[derive(Debug)]
-pub(crate) struct Failing {
+pub struct Failing {
     /// The oldest of them, with its zone.
-    pub(crate) problem: Problem,
-    pub(crate) zone: String,
-    pub(crate) since: Timestamp,
-    pub(crate) zones: u64,
-    pub(crate) is_zone_in_error: bool,
+    pub problem: Problem,
+    pub zone: String,
+    pub since: Timestamp,
+    pub zones: u64,
+    pub is_zone_in_error: bool,
 }
 
 impl Failing {
     /// The heartbeat intervals for which the problem must last to become a finding.
-    pub(crate) const fn grace(&self) -> u32 {
+    pub const fn grace(&self) -> u32 {
         match (self.is_zone_in_error, self.problem.source) {
             (false, _) => GRACE_HEARTBEATS,
             // Beside a failing server, a healthy one lacks each change for a moment.
@@ -68,14 +68,14 @@ impl Failing {
 }
 
 /// What can keep a zone from a name server. Its targets come first, because their problem is the cause of the server's.
-pub(crate) fn sources(pool: &Pool, server: &Nameserver) -> impl Iterator<Item = Source> {
+pub fn sources(pool: &Pool, server: &Nameserver) -> impl Iterator<Item = Source> {
     let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
     targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)])
 }
 
 /// Returns a pool's findings, and the sources whose problems with single zones they account for. `failing` must have
 /// only the problems that have lasted.
-pub(crate) fn findings<'a>(
+pub fn findings<'a>(
     pool: &Pool,
     alarm_of: impl Fn(&Nameserver) -> Option<&'a Alarm>,
     failing: &[Failing],
@@ -159,7 +159,7 @@ fn propagation_finding(place: String, failing: &Failing, fix: String) -> Finding
     Finding::new(Check::Propagation, problem, fix).about(place)
 }
 
-pub(super) fn describe(pool: &Pool, server: &Nameserver) -> String {
+pub fn describe(pool: &Pool, server: &Nameserver) -> String {
     let name = ns_addresses::name_of(pool, &server.at).map(|name| format!(" ({name})"));
     format!("the name server {}{} of the pool {}", server.at, name.unwrap_or_default(), pool.name)
 }
@@ -175,7 +175,7 @@ fn remedy(pool: &Pool, at: &HostPort, fix: &str) -> String {
 }
 
 /// Two more sentences for the end of a fix, if the server `at` is another Ordain that has joined the built-in one.
-pub(crate) fn advice_if_joined(pool: &Pool, at: &HostPort) -> &'static str {
+pub fn advice_if_joined(pool: &Pool, at: &HostPort) -> &'static str {
     let is_joined = pool.targets.iter().any(|target| target.driver == "native")
         && pool.targets.iter().any(|target| target.driver == "designate" && target.notify_at() == *at);
     match is_joined {
@@ -194,7 +194,7 @@ fn after_colon(text: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::pool::ns_addresses::tests::pool;
+    use crate::pool::ns_addresses::tests::pool;
 
     #[test]
     fn fix_for_missing_changes_fits_their_cause() {

@@ -6,27 +6,27 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-use crate::domain::service::guards::open_apis;
-use crate::domain::service::instances::capabilities::{CLOCK, CLOCK_OFFSET};
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::instances::verdict::MAX_MISSED_HEARTBEATS;
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::service::problems::{causes, differences};
-use crate::domain::time::Timestamp;
+use crate::service::guards::open_apis;
+use crate::service::instances::capabilities::{CLOCK, CLOCK_OFFSET};
+use crate::service::instances::status::{Health, ServiceStatus};
+use crate::service::instances::verdict::MAX_MISSED_HEARTBEATS;
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
+use crate::service::problems::{causes, differences};
+use crate::time::Timestamp;
 
 /// The name of a coordinator that serves only its own process.
-pub(crate) const SOLO: &str = "solo";
+pub const SOLO: &str = "solo";
 /// Stands for the digest of a pool's definition that was not applied because it is outdated.
-pub(crate) const OUTDATED: &str = "outdated";
+pub const OUTDATED: &str = "outdated";
 /// Stands for the digest of a definition that was edited although the deployment ignores pool files.
-pub(crate) const IGNORED: &str = "ignored";
+pub const IGNORED: &str = "ignored";
 
 /// Above the longest time that a heartbeat normally takes.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
 
 /// A short digest, for comparing settings.
-pub(crate) fn digest(text: &str) -> String {
+pub fn digest(text: &str) -> String {
     let mut digest = HEXLOWER.encode(&Sha256::digest(text));
     digest.truncate(12);
     digest
@@ -34,7 +34,7 @@ pub(crate) fn digest(text: &str) -> String {
 
 /// Replaces the sender's time by its offset from `now`. Reading `now` took the time `waited`, which is no offset.
 /// The map is edited in place, so that the keys of a later release are stored too.
-pub(crate) fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Timestamp, waited: Duration) {
+pub fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Timestamp, waited: Duration) {
     let sent = capabilities.remove(CLOCK).and_then(|micros| micros.parse().ok()).map(Timestamp::from_micros);
     if let Some(seconds) = sent.and_then(|sent| clock_offset(sent, sent.clamp(now.minus(waited), now))) {
         capabilities.insert(CLOCK_OFFSET.to_owned(), seconds.to_string());
@@ -42,12 +42,12 @@ pub(crate) fn compare_clock(capabilities: &mut BTreeMap<String, String>, now: Ti
 }
 
 /// The seconds by which `own` is ahead, if that is beyond the tolerance.
-pub(crate) fn clock_offset(own: Timestamp, reference: Timestamp) -> Option<i64> {
+pub fn clock_offset(own: Timestamp, reference: Timestamp) -> Option<i64> {
     (own.since(reference).max(reference.since(own)) > CLOCK_TOLERANCE)
         .then(|| own.seconds().saturating_sub(reference.seconds()))
 }
 
-pub(crate) fn clock_finding(host: &str, offset: i64) -> Finding {
+pub fn clock_finding(host: &str, offset: i64) -> Finding {
     let (seconds, way) = (offset.unsigned_abs(), if offset > 0 { "ahead of" } else { "behind" });
     Finding::new(
         Check::Clock,
@@ -56,7 +56,7 @@ pub(crate) fn clock_finding(host: &str, offset: i64) -> Finding {
     ).about(format!("{host} {way}"))
 }
 
-pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
+pub fn pool_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
         Check::PoolFile,
         format!("the [pools] file on {host} has an outdated definition of the pool {pool}"),
@@ -65,7 +65,7 @@ pub(crate) fn pool_finding(host: &str, pool: &str) -> Finding {
     ).about(format!("{host} {pool}"))
 }
 
-pub(crate) fn ignored_file_finding(host: &str, pool: &str) -> Finding {
+pub fn ignored_file_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
         Check::PoolFile,
         format!("the [pools] file on {host} has a change of the pool {pool}, but the database alone keeps the pools"),
@@ -75,13 +75,13 @@ pub(crate) fn ignored_file_finding(host: &str, pool: &str) -> Finding {
 }
 
 /// Says on which host a process has found a problem with its own files.
-pub(crate) fn on_host(finding: Finding, host: &str) -> Finding {
+pub fn on_host(finding: Finding, host: &str) -> Finding {
     Finding::new(finding.check, format!("on {host}, {}", finding.problem), finding.fix)
         .about(format!("{host} {}", finding.subject))
 }
 
 /// Checks the instances that have sent a heartbeat since `since`. `pools` has the digest in force for each pool.
-pub(crate) fn findings(
+pub fn findings(
     statuses: &[ServiceStatus],
     since: Timestamp,
     pools: &BTreeMap<String, String>,
@@ -139,7 +139,7 @@ pub(crate) fn findings(
 }
 
 /// True if the producers that still send heartbeats do not share one coordinator.
-pub(crate) fn has_several_coordinators(producers: &[ServiceStatus], interval: Duration) -> bool {
+pub fn has_several_coordinators(producers: &[ServiceStatus], interval: Duration) -> bool {
     let newest = producers.iter().map(|one| one.heartbeated_at).max().unwrap_or_default();
     let since = newest.minus(interval.saturating_mul(MAX_MISSED_HEARTBEATS));
     // A producer that is marked DOWN counts, because each Raft cluster marks the members of another that way.
@@ -155,7 +155,7 @@ fn are_separate(coordinator: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::service::instances::capabilities::Capabilities;
+    use crate::service::instances::capabilities::Capabilities;
 
     const COORDINATOR: &str = "coordinator";
     const POLICY: &str = "policy";

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
-pub(crate) const STEP_MICROS: i64 = 10_000_000;
+pub const STEP_MICROS: i64 = 10_000_000;
 /// The length of one step.
 pub const STEP: Duration = Duration::from_micros(STEP_MICROS.unsigned_abs());
 const STEPS: i64 = 60;
@@ -28,13 +28,13 @@ pub struct ActivityStep {
 }
 
 /// The start of the series that ends with the step in which `now` lies.
-pub(crate) const fn start(now: Timestamp) -> Timestamp {
+pub const fn start(now: Timestamp) -> Timestamp {
     Timestamp::from_micros((now.micros().div_euclid(STEP_MICROS) - (STEPS - 1)) * STEP_MICROS)
 }
 
 /// Builds the series. `changes` counts by step number; if `truncated`, its oldest step is incomplete and earlier ones
 /// are missing. Each of `confirmed` is the time of a publication and of its confirmation.
-pub(crate) fn series(
+pub fn series(
     start: Timestamp,
     changes: &BTreeMap<i64, u64>,
     truncated: bool,

@@ -1,4 +1,4 @@
 //! Time series of changes and of queries.
 
 pub mod activity;
-pub(crate) mod query_history;
+pub mod query_history;

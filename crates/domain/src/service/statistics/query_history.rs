@@ -5,25 +5,25 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-pub(crate) const STEP: Duration = Duration::from_secs(60);
+pub const STEP: Duration = Duration::from_secs(60);
 pub(crate) const STEPS: u32 = 60;
-pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
+pub const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// An hour of samples, and the ones before its start.
 const MAX_SAMPLES: usize = 362;
 
 /// Responses by the name of their code. A code without any is left out.
-pub(crate) type Counts = BTreeMap<String, u64>;
+pub type Counts = BTreeMap<String, u64>;
 
 /// The counters after this much uptime.
 #[derive(Debug, Default)]
-pub(crate) struct Sample {
-    pub(crate) uptime: Duration,
-    pub(crate) totals: BTreeMap<&'static str, u64>,
+pub struct Sample {
+    pub uptime: Duration,
+    pub totals: BTreeMap<&'static str, u64>,
 }
 
 /// The samples of one instance, oldest first.
 #[derive(Debug)]
-pub(crate) struct QueryHistory(VecDeque<Sample>);
+pub struct QueryHistory(VecDeque<Sample>);
 
 impl Default for QueryHistory {
     fn default() -> Self {
@@ -32,7 +32,7 @@ impl Default for QueryHistory {
 }
 
 impl QueryHistory {
-    pub(crate) fn push(&mut self, sample: Sample) {
+    pub fn push(&mut self, sample: Sample) {
         if self.0.len() >= MAX_SAMPLES {
             self.0.pop_front();
         }
@@ -40,7 +40,7 @@ impl QueryHistory {
     }
 
     /// The responses in each step before `now`, newest first. There are no steps before the instance's start.
-    pub(crate) fn steps(&self, now: &Sample) -> Vec<Counts> {
+    pub fn steps(&self, now: &Sample) -> Vec<Counts> {
         let ends = (0..STEPS).map_while(|step| now.uptime.checked_sub(STEP * step));
         ends.filter(|end| !end.is_zero()).map(|end| self.step(end, now)).collect()
     }
@@ -66,7 +66,7 @@ impl QueryHistory {
 }
 
 /// Adds up the steps of several instances. Returns each step's counts and how many instances ran in it, oldest first.
-pub(crate) fn summed(instances: &[Vec<Counts>]) -> Vec<(Counts, usize)> {
+pub fn summed(instances: &[Vec<Counts>]) -> Vec<(Counts, usize)> {
     let sum = |age: usize| {
         let (mut sum, mut running) = (Counts::new(), 0);
         for counts in instances.iter().filter_map(|steps| steps.get(age)) {

@@ -8,7 +8,7 @@
 //!   Otherwise resolvers would get NXDOMAIN for the name, or the answers of a wildcard. The type is PTR, because every
 //!   name server stores it, Designate included, and clients do not query it at a host name.
 
-pub(crate) mod refresh;
+pub mod refresh;
 #[cfg(test)]
 mod tests;
 
@@ -20,24 +20,24 @@ use super::managed::{self, Wanted, Write};
 use super::ownership::{Manager, give_to_alias};
 use super::recordset::Recordset;
 use super::{Zone, ZoneKind};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::time::Timestamp;
 
 /// The types of the recordsets that hold an alias's addresses.
-pub(crate) const ADDRESS_TYPES: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
+pub const ADDRESS_TYPES: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
 /// The types of all its managed recordsets.
-pub(crate) const DERIVED_TYPES: [RecordType; 3] = [RecordType::A, RecordType::Aaaa, RecordType::Ptr];
+pub const DERIVED_TYPES: [RecordType; 3] = [RecordType::A, RecordType::Aaaa, RecordType::Ptr];
 /// The record of a placeholder.
-pub(crate) const PLACEHOLDER: &str = "alias-without-addresses.invalid.";
+pub const PLACEHOLDER: &str = "alias-without-addresses.invalid.";
 /// Maximum addresses of each type.
-pub(crate) const MAX_ADDRESSES: usize = 64;
+pub const MAX_ADDRESSES: usize = 64;
 
 /// Why a recordset may not be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub(crate) enum AliasError {
+pub enum AliasError {
     #[error("ALIAS records are switched off: the operator has not set [alias] resolvers")]
     SwitchedOff,
     #[error("Only a primary zone can have ALIAS records")]
@@ -57,7 +57,7 @@ pub(crate) enum AliasError {
 
 impl AliasError {
     /// The error's `type` string in the API.
-    pub(crate) const fn kind(self) -> &'static str {
+    pub const fn kind(self) -> &'static str {
         match self {
             Self::NotAName => "invalid_object",
             Self::BesideAddresses => "invalid_recordset_location",
@@ -67,24 +67,24 @@ impl AliasError {
 }
 
 /// Whether these are the records of a placeholder.
-pub(crate) fn is_placeholder(kind: RecordType, records: &[String]) -> bool {
+pub fn is_placeholder(kind: RecordType, records: &[String]) -> bool {
     kind == RecordType::Ptr && records == [PLACEHOLDER]
 }
 
 /// Whether this is one of the managed recordsets of an ALIAS.
-pub(crate) fn is_derived(set: &Recordset) -> bool {
+pub fn is_derived(set: &Recordset) -> bool {
     Manager::of(set) == Manager::Alias
 }
 
 /// The target in the records of an ALIAS at `name`. The generic format is refused.
-pub(crate) fn target(name: &Name, records: &[String]) -> Result<Name, AliasError> {
+pub fn target(name: &Name, records: &[String]) -> Result<Name, AliasError> {
     let [text] = records else { return Err(AliasError::NotSingle) };
     let target = Name::parse(text).ok().filter(|target| !target.is_root()).ok_or(AliasError::NotAName)?;
     if target == *name { Err(AliasError::OwnName) } else { Ok(target) }
 }
 
 /// Checks a recordset of any type, which replaces `before`. `neighbours` are the other types at its name.
-pub(crate) fn check(
+pub fn check(
     zone: &Zone,
     before: Option<&Recordset>,
     set: &Recordset,
@@ -104,11 +104,7 @@ pub(crate) fn check(
 }
 
 /// The neighbours that cause [`AliasError::BesideAddresses`].
-pub(crate) fn rivals(
-    before: Option<&Recordset>,
-    set: &Recordset,
-    neighbours: &[RecordType],
-) -> Vec<RecordType> {
+pub fn rivals(before: Option<&Recordset>, set: &Recordset, neighbours: &[RecordType]) -> Vec<RecordType> {
     let conflicts = |kind: &RecordType| {
         if set.kind == RecordType::ALIAS {
             // If the name already has an ALIAS, its A and AAAA records come from that ALIAS, so they are no conflict.
@@ -121,7 +117,7 @@ pub(crate) fn rivals(
 }
 
 /// The position of a write within its change. An ALIAS frees its name first, and takes it over last.
-pub(crate) fn write_order(before: Option<&Recordset>, after: Option<&Recordset>) -> i8 {
+pub fn write_order(before: Option<&Recordset>, after: Option<&Recordset>) -> i8 {
     match before.or(after).is_some_and(|set| set.kind == RecordType::ALIAS) {
         true if after.is_none() => -1,
         true => 1,
@@ -130,7 +126,7 @@ pub(crate) fn write_order(before: Option<&Recordset>, after: Option<&Recordset>)
 }
 
 /// The addresses in stored records, sorted.
-pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = (RecordType, &'a Vec<String>)>) -> Vec<IpAddr> {
+pub fn addresses<'a>(sets: impl IntoIterator<Item = (RecordType, &'a Vec<String>)>) -> Vec<IpAddr> {
     let mut found = Vec::new();
     for (kind, records) in sets {
         found.extend(records.iter().filter_map(|text| match read_stored(kind, text) {
@@ -145,12 +141,12 @@ pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = (RecordType, &'a Vec<
 }
 
 /// The record type that holds an address.
-pub(crate) const fn type_of(address: &IpAddr) -> RecordType {
+pub const fn type_of(address: &IpAddr) -> RecordType {
     if address.is_ipv4() { RecordType::A } else { RecordType::Aaaa }
 }
 
 /// The writes that give `alias` these addresses. `stored` has the recordsets of [`DERIVED_TYPES`] at its name.
-pub(crate) fn writes(
+pub fn writes(
     zone: &Zone,
     alias: &Recordset,
     mut stored: Vec<Recordset>,

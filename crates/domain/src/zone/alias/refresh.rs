@@ -14,9 +14,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{MAX_ADDRESSES, type_of};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::time::Timestamp;
 
 /// Address changes that may follow each other without a wait.
 const REWRITE_BURST: u32 = 5;
@@ -31,68 +31,68 @@ const MAX_OVERDUE: Duration = Duration::from_secs(300);
 
 /// The intervals of `[alias]`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Intervals {
-    pub(crate) min: Duration,
-    pub(crate) max: Duration,
-    pub(crate) rewrite: Duration,
+pub struct Intervals {
+    pub min: Duration,
+    pub max: Duration,
+    pub rewrite: Duration,
 }
 
 /// A resolver's answer for one type. NXDOMAIN is an answer without addresses.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answer {
+pub struct Answer {
     /// The target, followed by the names that its CNAME records lead to.
-    pub(crate) chain: Vec<Name>,
-    pub(crate) addresses: Vec<IpAddr>,
+    pub chain: Vec<Name>,
+    pub addresses: Vec<IpAddr>,
     /// The seconds for which the resolver will repeat this answer.
-    pub(crate) ttl: u32,
+    pub ttl: u32,
 }
 
 /// The answers for a target, or why there is none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lookup {
-    pub(crate) a: Result<Answer, String>,
-    pub(crate) aaaa: Result<Answer, String>,
+pub struct Lookup {
+    pub a: Result<Answer, String>,
+    pub aaaa: Result<Answer, String>,
 }
 
 /// What is stored about the lookups of one alias.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct State {
+pub struct State {
     /// Grows with each lookup and each new target.
-    pub(crate) revision: u64,
-    pub(crate) due_at: Timestamp,
+    pub revision: u64,
+    pub due_at: Timestamp,
     /// The last lookup of the present target.
-    pub(crate) checked_at: Option<Timestamp>,
+    pub checked_at: Option<Timestamp>,
     /// The last lookup that confirmed the addresses.
-    pub(crate) resolved_at: Option<Timestamp>,
+    pub resolved_at: Option<Timestamp>,
     /// When a whole [`REWRITE_BURST`] is allowed again.
-    pub(crate) rewrite_at: Timestamp,
+    pub rewrite_at: Timestamp,
     /// Failed lookups in a row.
-    pub(crate) failures: u32,
+    pub failures: u32,
     /// Lookups in a row that found no address.
-    pub(crate) empties: u32,
+    pub empties: u32,
     /// False while the addresses are those that the alias started with.
-    pub(crate) has_resolved: bool,
+    pub has_resolved: bool,
     /// The last lookup found other addresses, which could not be written yet.
-    pub(crate) is_delayed: bool,
+    pub is_delayed: bool,
     /// The name at which the target's CNAME records end.
-    pub(crate) chain_end: Option<Name>,
-    pub(crate) error: Option<String>,
+    pub chain_end: Option<Name>,
+    pub error: Option<String>,
 }
 
 /// A stored alias.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Alias {
-    pub(crate) name: Name,
+pub struct Alias {
+    pub name: Name,
     /// `None` if the record is invalid.
-    pub(crate) target: Option<Name>,
+    pub target: Option<Name>,
     /// Sorted.
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) state: State,
+    pub addresses: Vec<IpAddr>,
+    pub state: State,
 }
 
 /// The state of an alias as its owner sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Phase {
+pub enum Phase {
     Pending,
     Resolved,
     Delayed,
@@ -100,18 +100,18 @@ pub(crate) enum Phase {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Status {
-    pub(crate) phase: Phase,
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) resolved_at: Option<Timestamp>,
-    pub(crate) checked_at: Option<Timestamp>,
-    pub(crate) error: Option<String>,
+pub struct Status {
+    pub phase: Phase,
+    pub addresses: Vec<IpAddr>,
+    pub resolved_at: Option<Timestamp>,
+    pub checked_at: Option<Timestamp>,
+    pub error: Option<String>,
 }
 
 impl Phase {
-    pub(crate) const ALL: [Self; 4] = [Self::Pending, Self::Resolved, Self::Delayed, Self::Failing];
+    pub const ALL: [Self; 4] = [Self::Pending, Self::Resolved, Self::Delayed, Self::Failing];
 
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Pending => "pending",
             Self::Resolved => "resolved",
@@ -120,7 +120,7 @@ impl Phase {
         }
     }
 
-    pub(crate) const fn of(has_error: bool, is_checked: bool, is_delayed: bool) -> Self {
+    pub const fn of(has_error: bool, is_checked: bool, is_delayed: bool) -> Self {
         match (has_error, is_checked, is_delayed) {
             (true, ..) => Self::Failing,
             (_, false, _) => Self::Pending,
@@ -132,7 +132,7 @@ impl Phase {
 
 impl Intervals {
     /// A due time beyond this was set by a clock that was ahead.
-    pub(crate) fn horizon(&self, now: Timestamp) -> Timestamp {
+    pub fn horizon(&self, now: Timestamp) -> Timestamp {
         now.plus(self.max.saturating_mul(2)).plus(MAX_OVERDUE)
     }
 }
@@ -142,19 +142,19 @@ impl Lookup {
         [(RecordType::A, &self.a), (RecordType::Aaaa, &self.aaaa)]
     }
 
-    pub(crate) fn answers(&self) -> impl Iterator<Item = &Answer> {
+    pub fn answers(&self) -> impl Iterator<Item = &Answer> {
         self.a.iter().chain(&self.aaaa)
     }
 
-    pub(crate) fn chain_end(&self) -> Option<&Name> {
+    pub fn chain_end(&self) -> Option<&Name> {
         self.answers().find_map(|answer| answer.chain.last())
     }
 
-    pub(crate) fn has_addresses(&self) -> bool {
+    pub fn has_addresses(&self) -> bool {
         self.answers().any(|answer| !answer.addresses.is_empty())
     }
 
-    pub(crate) fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<String> {
         let failed = |(kind, result): (RecordType, &Result<Answer, String>)| {
             result.as_ref().err().map(|why| format!("The {kind} lookup failed: {why}"))
         };
@@ -162,7 +162,7 @@ impl Lookup {
     }
 
     /// The addresses that a new alias at `name` starts with. A target that leads back to that name gives none.
-    pub(crate) fn first_addresses(&self, name: &Name) -> Vec<IpAddr> {
+    pub fn first_addresses(&self, name: &Name) -> Vec<IpAddr> {
         if self.answers().any(|answer| answer.chain.contains(name)) { Vec::new() } else { self.merged(&[]) }
     }
 
@@ -182,7 +182,7 @@ impl Lookup {
 
 impl Alias {
     /// The alias after a lookup. `is_loop` says that the target leads back to it, and `jitter` is from 0 to 1.
-    pub(crate) fn after(
+    pub fn after(
         &self,
         lookup: &Lookup,
         is_loop: bool,
@@ -238,7 +238,7 @@ impl Alias {
     }
 
     /// `obstacle` is a reason outside the lookups why the addresses are not served or not followed.
-    pub(crate) fn status(self, obstacle: Option<String>, now: Timestamp) -> Status {
+    pub fn status(self, obstacle: Option<String>, now: Timestamp) -> Status {
         let State { due_at, checked_at, resolved_at, is_delayed, error, .. } = self.state;
         let overdue = || String::from("The lookup is overdue, so the addresses may be out of date");
         let error = obstacle.or_else(|| (now.since(due_at) > MAX_OVERDUE).then(overdue)).or(error);

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use super::targets::{Lack, Zone, requirements};
 use super::{Excerpt, Set, Site, Stored};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::import::ImportedSet;
-use crate::domain::zone::mention::Role;
+use crate::dns::name::Name;
+use crate::dns::zonefile::import::ImportedSet;
+use crate::zone::mention::Role;
 
 /// What a hosted zone can lack for a record of another zone.
 const LACKS: [Lack; 6] =
@@ -14,7 +14,6 @@ const LACKS: [Lack; 6] =
 
 /// A record of one file that needs a name in the zone of another.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct CrossReference {
     /// The index of the record's file.
     pub from: usize,

@@ -10,18 +10,18 @@ use super::mail::is_spf_policy;
 use super::records::named_host;
 use super::targets::{ACME_LABEL, has_label};
 use super::{Code, Set, Warning, is_reverse, spf, text_of};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::read_stored;
+use crate::zone::alias::ADDRESS_TYPES;
+use crate::zone::recordset::Recordset;
 
 /// The recordsets of one write that are checked.
-pub(crate) const MAX_CHANGES: usize = 1000;
+pub const MAX_CHANGES: usize = 1000;
 /// The warnings, and the notes, that the reply to one write lists.
-pub(crate) const MAX_WARNINGS: usize = 100;
+pub const MAX_WARNINGS: usize = 100;
 /// The new delegations of one write below which hidden recordsets are looked for.
 const MAX_CUTS: usize = 32;
 /// The types that give a name its addresses.
@@ -41,7 +41,7 @@ const DEPENDENT_TYPES: [RecordType; 8] = [
 
 /// How a write was made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Call {
+pub enum Call {
     /// One of Designate's calls for a single recordset.
     Single,
     /// A change set, a rollback or a plan.
@@ -50,7 +50,7 @@ pub(crate) enum Call {
 
 /// A recordset as a write leaves it. A deleted one has no records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Changed {
+pub struct Changed {
     name: Name,
     kind: RecordType,
     ttl: Option<Ttl>,
@@ -59,7 +59,7 @@ pub(crate) struct Changed {
 }
 
 impl Changed {
-    pub(crate) fn of(set: &Recordset, is_deleted: bool) -> Self {
+    pub fn of(set: &Recordset, is_deleted: bool) -> Self {
         let records = if is_deleted { Vec::new() } else { set.records.clone() };
         Self {
             name: set.name.clone(),
@@ -70,7 +70,7 @@ impl Changed {
         }
     }
 
-    pub(crate) fn parse(&self) -> Set {
+    pub fn parse(&self) -> Set {
         Set {
             ttl: self.ttl,
             description: self.description.clone(),
@@ -81,30 +81,30 @@ impl Changed {
 
 /// A recordset before and after a write.
 #[derive(Debug)]
-pub(crate) struct Edit {
+pub struct Edit {
     /// The first few dozen records.
     pub(super) before: Vec<RData>,
-    pub(crate) after: Set,
+    pub after: Set,
 }
 
 impl Edit {
-    pub(crate) fn new(before: &[String], after: Set) -> Self {
+    pub fn new(before: &[String], after: Set) -> Self {
         let before = before.iter().take(MAX_RECORDS).filter_map(|text| read_stored(after.kind, text).ok());
         Self { before: before.collect(), after }
     }
 
-    pub(crate) fn unchanged(after: Set) -> Self {
+    pub fn unchanged(after: Set) -> Self {
         Self { before: after.records.iter().take(MAX_RECORDS).cloned().collect(), after }
     }
 
     /// Whether a single call asks for the check against its zone.
-    pub(crate) fn needs_zone(&self, apex: &Name) -> bool {
+    pub fn needs_zone(&self, apex: &Name) -> bool {
         !self.after.records.is_empty() && self.after.needs_zone(apex)
             || !Reach::of(apex, std::slice::from_ref(self), Call::Single).is_empty()
     }
 
     /// The note for other texts that replace an SPF policy, as when a text is set that was meant to be added.
-    pub(crate) fn replaced_policy(&self) -> Vec<Warning> {
+    pub fn replaced_policy(&self) -> Vec<Warning> {
         let set = &self.after;
         if set.kind != RecordType::Txt || set.records.is_empty() || !self.is_removal() {
             return Vec::new();
@@ -198,24 +198,24 @@ impl Set {
 
 /// Where the records can be that a write affects. It is empty for a write that takes no answer away and alters none.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub struct Reach {
     /// The names whose answers have changed.
     names: HashSet<Name>,
     /// The names below which the answers have changed, because of a wildcard, a delegation or a DNAME.
     subtrees: HashSet<Name>,
     /// The types of the records that can have one of the [`Self::suffixes`] in their data.
-    pub(crate) kinds: Vec<RecordType>,
+    pub kinds: Vec<RecordType>,
     /// The owners of the records that can be affected without naming anything.
-    pub(crate) owners: Vec<Name>,
+    pub owners: Vec<Name>,
     /// The new delegations.
-    pub(crate) cuts: Vec<Name>,
+    pub cuts: Vec<Name>,
     /// Only a removal or a further SPF lookup is followed into other zones, because that search costs more than
     /// the write.
-    pub(crate) crosses_zones: bool,
+    pub crosses_zones: bool,
 }
 
 impl Reach {
-    pub(crate) fn of(apex: &Name, edits: &[Edit], call: Call) -> Self {
+    pub fn of(apex: &Name, edits: &[Edit], call: Call) -> Self {
         let mut reach = Self::default();
         let mut kinds: HashSet<RecordType> = HashSet::new();
         for edit in edits {
@@ -246,7 +246,7 @@ impl Reach {
     }
 
     /// The reach of the deletion of the whole zone `apex`.
-    pub(crate) fn of_zone(apex: &Name) -> Self {
+    pub fn of_zone(apex: &Name) -> Self {
         Self {
             names: HashSet::from([apex.clone()]),
             subtrees: HashSet::from([apex.clone()]),
@@ -256,17 +256,17 @@ impl Reach {
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.names.is_empty() && self.cuts.is_empty()
     }
 
     /// Every name whose answer has changed ends in one of these.
-    pub(crate) fn suffixes(&self) -> Vec<Name> {
+    pub fn suffixes(&self) -> Vec<Name> {
         self.names.union(&self.subtrees).cloned().collect()
     }
 
     /// Whether a recordset is below a new delegation, or depends on a name whose answer has changed.
-    pub(crate) fn concerns(&self, set: &Set) -> bool {
+    pub fn concerns(&self, set: &Set) -> bool {
         let is_changed = |name: &Name| {
             self.names.contains(name) || name.ancestors().any(|above| self.subtrees.contains(&above))
         };

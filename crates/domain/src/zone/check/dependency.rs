@@ -1,10 +1,10 @@
 //! Lists the names on whose answers a record depends.
 
 use super::text_of;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::mention::{Mention, Role, mentions};
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::mention::{Mention, Role, mentions};
 
 /// The names of one record that are listed. An SPF policy with more has too many lookups anyway.
 const MAX_DEPENDENCIES: usize = 16;
@@ -80,7 +80,7 @@ fn mta_sts_domain(owner: &Name, data: &RData) -> Option<Name> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::dns::zonefile::read_stored;
+    use crate::dns::zonefile::read_stored;
 
     #[test]
     fn each_record_lists_what_it_depends_on() {

@@ -11,13 +11,13 @@ use super::mail::is_spf_policy;
 use super::spf_lookups::check_includes;
 use super::targets::{Lack, Zone, may_be_absent};
 use super::{Code, Excerpt, Set, Site, Stored, Warning, spf};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias;
-use crate::domain::zone::lookup::Located;
-use crate::domain::zone::mention::{Mention, Role, mentions};
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::alias;
+use crate::zone::lookup::Located;
+use crate::zone::mention::{Mention, Role, mentions};
+use crate::zone::recordset::Recordset;
 
 /// The dependencies of one recordset that are compared.
 const MAX_COMPARED: usize = 128;
@@ -30,7 +30,7 @@ const MAX_LISTED: usize = 3;
 
 /// Where a recordset stands in relation to a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub enum Place {
     /// The change has written it, so [`super::in_zone`] reports what it lacks.
     Changed,
     SameZone,
@@ -38,7 +38,7 @@ pub(crate) enum Place {
 }
 
 /// The remarks about a recordset that the change in `excerpt` causes. `site` is the zone of that change.
-pub(crate) fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<Warning> {
+pub fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<Warning> {
     compare(site, set, place, excerpt, false)
 }
 

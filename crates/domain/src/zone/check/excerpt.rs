@@ -8,25 +8,25 @@ use std::collections::{HashMap, HashSet};
 
 use super::Contents;
 use super::changes::Edit;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::zone::lookup::Owners;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::zone::lookup::Owners;
 
 /// The records of a recordset that are parsed for [`Contents::records`].
 pub(super) const MAX_RECORDS: usize = 64;
 
 /// A recordset that has records. They may be left out for the types that [`Contents::records`] is not asked for.
 #[derive(Debug)]
-pub(crate) struct Stored {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) records: Vec<String>,
+pub struct Stored {
+    pub name: Name,
+    pub kind: RecordType,
+    pub records: Vec<String>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Excerpt {
+pub struct Excerpt {
     /// The recordsets of each name that is loaded.
     nodes: HashMap<Name, Vec<(RecordType, Vec<RData>)>>,
     child_zones: HashSet<Name>,
@@ -40,7 +40,7 @@ pub(crate) struct Excerpt {
 
 impl Excerpt {
     /// Lays a change over the stored recordsets. Call it before any is added.
-    pub(crate) fn change(&mut self, Edit { before, after }: &Edit) {
+    pub fn change(&mut self, Edit { before, after }: &Edit) {
         let records = after.records.iter().take(MAX_RECORDS).cloned().collect();
         self.changed.entry(after.name.clone()).or_default().push((after.kind, records));
         self.earlier.entry(after.name.clone()).or_default().push((after.kind, before.clone()));
@@ -51,17 +51,17 @@ impl Excerpt {
     }
 
     /// The names that were asked for since the last call, and are not loaded.
-    pub(crate) fn take_missing(&mut self) -> Vec<Name> {
+    pub fn take_missing(&mut self) -> Vec<Name> {
         self.missing.take().into_iter().collect()
     }
 
     /// The number of lookups since the last call, as a measure of the checks' work.
-    pub(crate) fn take_lookups(&mut self) -> usize {
+    pub fn take_lookups(&mut self) -> usize {
         self.lookups.take()
     }
 
     /// Adds all that the zone has at `names`.
-    pub(crate) fn add(&mut self, names: Vec<Name>, sets: Vec<Stored>, child_zones: Vec<Name>) {
+    pub fn add(&mut self, names: Vec<Name>, sets: Vec<Stored>, child_zones: Vec<Name>) {
         self.child_zones.extend(child_zones);
         for name in names {
             let changed =

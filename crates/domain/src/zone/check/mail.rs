@@ -7,9 +7,9 @@ use icu_properties::props::DefaultIgnorableCodePoint;
 use super::spf::{self, Flaw};
 use super::targets::has_label;
 use super::{Code, Set, Site, Warning, dkim, dmarc, private_key, tags};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
 
 /// The strings of a TXT or SPF record, joined as receivers join them.
 pub(crate) fn text_of(data: &RData) -> Option<String> {

@@ -15,14 +15,14 @@
 //! - No advice is given that most healthy zones would get.
 
 pub(crate) mod across;
-pub(crate) mod changes;
+pub mod changes;
 mod dependency;
-pub(crate) mod dependents;
+pub mod dependents;
 mod dkim;
 mod dmarc;
 mod excerpt;
 mod mail;
-pub(crate) mod neighbours;
+pub mod neighbours;
 mod private_key;
 mod records;
 mod remark;
@@ -33,43 +33,43 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod warning;
-pub(crate) mod zone_dependents;
+pub mod zone_dependents;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-pub(crate) use self::excerpt::{Excerpt, Stored};
+pub use self::excerpt::{Excerpt, Stored};
 pub(super) use self::mail::{is_dkim_key, text_of};
-pub(crate) use self::records::is_reverse;
+pub use self::records::is_reverse;
 pub(super) use self::records::named_host;
 pub(crate) use self::remark::Remark;
 pub(crate) use self::targets::Contents;
 pub(super) use self::targets::{ends_in_common_tld, has_label};
 pub use self::warning::CODES;
-pub(crate) use self::warning::{Code, Warning};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::zone::alias::ADDRESS_TYPES;
+pub use self::warning::{Code, Warning};
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::read_stored;
+use crate::zone::alias::ADDRESS_TYPES;
 
 /// What the checks need to know of a zone as a whole.
 #[derive(Debug, Clone)]
-pub(crate) struct Site {
-    pub(crate) apex: Name,
+pub struct Site {
+    pub apex: Name,
     /// The zone's own TTL, if it is known.
-    pub(crate) ttl: Option<Ttl>,
+    pub ttl: Option<Ttl>,
     /// The addresses that the pool lists for its name servers, by the key of their names.
-    pub(crate) name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
+    pub name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
     /// The [`neighbours`] that enclose an owner or a target, by their names. A file has none.
-    pub(crate) neighbours: BTreeMap<Name, neighbours::Neighbour>,
+    pub neighbours: BTreeMap<Name, neighbours::Neighbour>,
     /// The names of the pool's name servers, if a delegation is checked. A file has none.
-    pub(crate) pool_servers: Vec<Name>,
+    pub pool_servers: Vec<Name>,
 }
 
 impl Site {
-    pub(crate) const fn new(apex: Name, ttl: Option<Ttl>) -> Self {
+    pub const fn new(apex: Name, ttl: Option<Ttl>) -> Self {
         Self {
             apex,
             ttl,
@@ -80,7 +80,7 @@ impl Site {
     }
 
     /// True if `change` deletes addresses of a name server, which then gets those that the pool lists.
-    pub(crate) fn restores_addresses(&self, change: &Set) -> bool {
+    pub fn restores_addresses(&self, change: &Set) -> bool {
         change.records.is_empty()
             && ADDRESS_TYPES.contains(&change.kind)
             && self.name_servers.contains_key(&change.name.key())
@@ -89,18 +89,18 @@ impl Site {
 
 /// A recordset with its parsed records.
 #[derive(Debug, Clone)]
-pub(crate) struct Set {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) ttl: Option<Ttl>,
-    pub(crate) records: Vec<RData>,
+pub struct Set {
+    pub name: Name,
+    pub kind: RecordType,
+    pub ttl: Option<Ttl>,
+    pub records: Vec<RData>,
     /// A warning whose code is in it is left out.
-    pub(crate) description: Option<String>,
+    pub description: Option<String>,
 }
 
 impl Set {
     /// Parses stored records.
-    pub(crate) fn read(name: Name, kind: RecordType, records: &[String]) -> Self {
+    pub fn read(name: Name, kind: RecordType, records: &[String]) -> Self {
         let records = records.iter().filter_map(|text| read_stored(kind, text).ok()).collect();
         Self { name, kind, ttl: None, records, description: None }
     }
@@ -113,7 +113,7 @@ impl Set {
 }
 
 /// The warnings that a recordset deserves whatever else its zone holds.
-pub(crate) fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
+pub fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
     let mut found = Vec::new();
     if !set.records.is_empty() {
         records::check(site, set, &mut found);
@@ -123,7 +123,7 @@ pub(crate) fn by_itself(site: &Site, set: &Set) -> Vec<Warning> {
 }
 
 /// The warnings that a recordset deserves because of the zone's other recordsets.
-pub(crate) fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
+pub fn in_zone(site: &Site, set: &Set, contents: &dyn Contents) -> Vec<Warning> {
     let mut found = targets::check(site, set, contents);
     found.extend(spf_lookups::check_includes(site, set, contents));
     set.unsilenced(found)

@@ -8,11 +8,11 @@ use super::dependency::Dependency;
 use super::spf_lookups::{check_across, check_includes};
 use super::targets::{MAX_TARGET_DEPTH, Zone, requirements};
 use super::{Code, Contents, Excerpt, Set, Site, Warning};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::lookup;
-use crate::domain::zone::mention::Role;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::ids::ZoneId;
+use crate::zone::lookup;
+use crate::zone::mention::Role;
 
 /// The targets that one request looks at.
 const MAX_TARGETS: usize = 2000;
@@ -24,10 +24,10 @@ const MAX_ZONES: usize = 32;
 const MAX_POLICIES: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Neighbour {
-    pub(crate) id: ZoneId,
+pub struct Neighbour {
+    pub id: ZoneId,
     /// A secondary zone may lack records only because its transfer is pending.
-    pub(crate) is_primary: bool,
+    pub is_primary: bool,
 }
 
 /// A record with one of its dependencies.
@@ -42,12 +42,12 @@ struct Reference {
 
 /// The records that point into one neighbour.
 #[derive(Debug)]
-pub(crate) struct Referred {
-    pub(crate) zone_id: ZoneId,
+pub struct Referred {
+    pub zone_id: ZoneId,
     /// The names that [`Self::check`] looks up.
-    pub(crate) names: HashSet<Name>,
+    pub names: HashSet<Name>,
     /// What the caller has loaded of the neighbour.
-    pub(crate) contents: Excerpt,
+    pub contents: Excerpt,
     site: Site,
     references: Vec<Reference>,
 }
@@ -74,7 +74,7 @@ fn references(sets: &[Set]) -> impl Iterator<Item = Reference> {
 }
 
 /// The names at which a neighbour would matter to `sets`.
-pub(crate) fn candidates(apex: &Name, sets: &[Set]) -> Vec<Name> {
+pub fn candidates(apex: &Name, sets: &[Set]) -> Vec<Name> {
     let mut found = HashSet::new();
     let owners = sets.iter().map(|set| set.name.clone());
     for name in references(sets).map(|reference| reference.target.name).chain(owners) {
@@ -88,7 +88,7 @@ pub(crate) fn candidates(apex: &Name, sets: &[Set]) -> Vec<Name> {
 }
 
 /// Groups the records of `sets` by the neighbour that they point into.
-pub(crate) fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
+pub fn referred(site: &Site, sets: &[Set]) -> Vec<Referred> {
     if site.neighbours.is_empty() {
         return Vec::new();
     }
@@ -122,7 +122,7 @@ impl Referred {
     }
 
     /// Adds each warning to the list in `found` that has the index of its recordset in `sets`.
-    pub(crate) fn check(&self, sets: &[Set], found: &mut [Vec<Warning>]) {
+    pub fn check(&self, sets: &[Set], found: &mut [Vec<Warning>]) {
         let zone = self.zone();
         for Reference { set, record, target } in &self.references {
             if let (Some(set), Some(found)) = (sets.get(*set), found.get_mut(*set))
@@ -137,7 +137,7 @@ impl Referred {
 
 /// The warnings for the SPF policies that fail only because of what they include from `others`, each with the index of
 /// its recordset in `sets`.
-pub(crate) fn check_policies(
+pub fn check_policies(
     site: &Site,
     sets: &[Set],
     contents: &dyn Contents,

@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 use super::targets::target_of;
 use super::warning::quoted;
 use super::{Code, Set, Site, Warning};
-use crate::domain::dns::idna::from_typed;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, unescape};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::record_rules::check_content;
+use crate::dns::idna::from_typed;
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, unescape};
+use crate::dns::record_type::RecordType;
+use crate::zone::record_rules::check_content;
 
 /// The type under which PowerDNS transfers an ALIAS.
 const POWERDNS_ALIAS: RecordType = RecordType::Other(65401);
@@ -72,7 +72,7 @@ fn is_under(name: &Name, suffix: &str) -> bool {
     Name::parse(suffix).is_ok_and(|suffix| name.is_below(&suffix))
 }
 
-pub(crate) fn is_reverse(apex: &Name) -> bool {
+pub fn is_reverse(apex: &Name) -> bool {
     is_under(apex, "in-addr.arpa.") || is_under(apex, "ip6.arpa.")
 }
 

@@ -73,7 +73,7 @@ impl Remark {
 
 impl Warning {
     /// False for the code of a later release.
-    pub(crate) fn is_note(&self) -> bool {
+    pub fn is_note(&self) -> bool {
         Code::from_text(&self.code).is_some_and(|code| Remark::Coded(code).is_note())
     }
 }

@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use super::warning::quoted;
 use super::{Code, text_of};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Text};
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, Text};
 
 const VERSION: &str = "v=spf1";
 /// RFC 7208, section 4.6.4.

@@ -8,10 +8,10 @@
 use super::spf::{self, MAX_LOOKUPS};
 use super::targets::Zone;
 use super::{Code, Contents, Set, Site, Warning, text_of};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::lookup::Located;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::lookup::Located;
 
 /// CNAME records that are followed to an included policy.
 const MAX_CNAMES: usize = 3;
@@ -127,7 +127,7 @@ impl<'a> Walk<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::zone::lookup::Owners;
+    use crate::zone::lookup::Owners;
 
     struct Sets(Vec<Set>);
 

@@ -7,12 +7,12 @@ use super::dependency::{Dependency, dependencies};
 use super::mail::{is_dkim_name, is_spf_policy};
 use super::records::{address_as_target, is_malformed_target, is_reverse, named_host, relative};
 use super::{Code, Set, Site, Warning, neighbours, spf};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias::ADDRESS_TYPES;
-use crate::domain::zone::lookup::{self, Cut, Located, Owners};
-use crate::domain::zone::mention::Role;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::alias::ADDRESS_TYPES;
+use crate::zone::lookup::{self, Cut, Located, Owners};
+use crate::zone::mention::Role;
 
 /// CNAME records that are followed in search of a loop.
 const MAX_CHAIN: usize = 8;
@@ -24,7 +24,7 @@ pub(super) const ACME_LABEL: &str = "_acme-challenge";
 const COMMON_TLDS: [&str; 4] = ["com", "net", "org", "io"];
 
 /// Looks up the recordsets of a zone, with their records.
-pub(crate) trait Contents: Owners {
+pub trait Contents: Owners {
     /// The A, AAAA, ALIAS, CNAME, MX, NS or TXT records of a name, or the first few dozen of them.
     fn records(&self, name: &Name, kind: RecordType) -> Vec<RData>;
 }

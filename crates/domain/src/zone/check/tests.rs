@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::CODES;
-use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
+use crate::dns::zonefile::import::{Apex, Import, Rules};
 
 /// An RSA key of 1024 bits, as DKIM publishes it.
 const DKIM_KEY: &str = "MIGfMA0GCSqGSIb3DQEBAQUAA4GNADCBiQKBgQDBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwQIDAQAB";
@@ -165,7 +165,7 @@ fn warning_has_the_line_the_record_the_harm_and_the_correction() {
 
 #[test]
 fn manual_lists_every_code() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/zone-checks.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/zone-checks.md");
     let page = std::fs::read_to_string(path).unwrap();
     let (_, page) = page.split_once("## Warning codes").unwrap();
     let (page, _) = page.split_once("\n## ").unwrap();

@@ -7,9 +7,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::Set;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
 
 /// Maximum characters of a record, or of a part of one, that a warning quotes.
 const MAX_QUOTED: usize = 80;
@@ -17,10 +17,10 @@ const MAX_QUOTED: usize = 80;
 macro_rules! codes {
     ($($variant:ident $text:literal,)+) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub(crate) enum Code { $($variant,)+ }
+        pub enum Code { $($variant,)+ }
 
         impl Code {
-            pub(crate) const fn as_str(self) -> &'static str {
+            pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }
             }
 
@@ -84,18 +84,18 @@ codes! {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Warning {
+pub struct Warning {
     /// One of [`CODES`]. It travels as text, so that an older process can pass on a newer code.
-    pub(crate) code: String,
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
+    pub code: String,
+    pub name: Name,
+    pub kind: RecordType,
     /// The start of the record's data. `None` if the warning is about the whole recordset.
-    pub(crate) record: Option<String>,
-    pub(crate) harm: String,
-    pub(crate) correction: String,
+    pub record: Option<String>,
+    pub harm: String,
+    pub correction: String,
     /// The record's index in its [`Set`].
     #[serde(skip)]
-    pub(crate) index: usize,
+    pub index: usize,
 }
 
 impl fmt::Display for Warning {
@@ -112,7 +112,7 @@ impl fmt::Display for Warning {
 
 impl Set {
     /// The warning for a hosted ALIAS whose last lookup had this error. `None` for any other type.
-    pub(crate) fn failing_alias(&self, error: &str) -> Option<Warning> {
+    pub fn failing_alias(&self, error: &str) -> Option<Warning> {
         let harm = format!("its addresses are missing or outdated ({})", error.as_bytes().escape_ascii());
         (self.kind == RecordType::ALIAS)
             .then(|| self.warning(Code::FailingAlias, harm, "repair the target, or choose another"))

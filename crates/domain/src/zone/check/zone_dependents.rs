@@ -4,21 +4,21 @@ use serde::{Deserialize, Serialize};
 
 use super::Set;
 use super::dependency::dependencies;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::lookup::{self, Cut, Owners};
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::lookup::{self, Cut, Owners};
 
 /// A record that depends on a name in another zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DependentRecord {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) record: String,
+pub struct DependentRecord {
+    pub name: Name,
+    pub kind: RecordType,
+    pub record: String,
 }
 
 /// The records of `set` that depend on a name of the zone `apex`, whose contents are `owners`.
-pub(crate) fn among(apex: &Name, set: &Set, owners: &dyn Owners) -> Vec<DependentRecord> {
+pub fn among(apex: &Name, set: &Set, owners: &dyn Owners) -> Vec<DependentRecord> {
     let depends =
         |data: &&RData| dependencies(&set.name, data).iter().any(|one| is_of_zone(apex, &one.name, owners));
     let dependent =

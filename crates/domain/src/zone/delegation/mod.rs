@@ -15,42 +15,42 @@ mod tests;
 use super::Zone;
 use super::managed::{Mode, Wanted};
 use super::recordset::Recordset;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::key::Key;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::dnssec::key::Key;
+use crate::ids::{PoolId, ProjectId, ZoneId};
 
 /// A hosted zone, as far as its delegation depends on it.
 #[derive(Debug, Clone)]
-pub(crate) struct Child {
-    pub(crate) name: Name,
-    pub(crate) pool_id: PoolId,
-    pub(crate) project_id: Option<ProjectId>,
-    pub(crate) parent_id: Option<ZoneId>,
+pub struct Child {
+    pub name: Name,
+    pub pool_id: PoolId,
+    pub project_id: Option<ProjectId>,
+    pub parent_id: Option<ZoneId>,
     /// The NS records at its apex.
-    pub(crate) servers: Vec<String>,
+    pub servers: Vec<String>,
     /// The data of the DS records that it offers.
-    pub(crate) offered: Vec<String>,
+    pub offered: Vec<String>,
     /// The keys that sign its DNSKEY set.
-    pub(crate) keys: Vec<Key>,
+    pub keys: Vec<Key>,
     /// It publishes the keys of another signer, whose DS records may still be needed.
-    pub(crate) has_extra_keys: bool,
+    pub has_extra_keys: bool,
 }
 
 /// One name in a parent zone, with the hosted zones of that name.
 #[derive(Debug, Clone)]
-pub(crate) struct Delegation {
+pub struct Delegation {
     /// The parent's recordsets at the name.
-    pub(crate) sets: Vec<Recordset>,
+    pub sets: Vec<Recordset>,
     /// The parent's highest zone cut or DNAME above the name. Resolvers never see what is below it.
-    pub(crate) occluded_by: Option<(Name, RecordType)>,
+    pub occluded_by: Option<(Name, RecordType)>,
     /// The parent has a DNAME anywhere above the name, so it may get no records there.
-    pub(crate) is_below_dname: bool,
+    pub is_below_dname: bool,
     /// A name between the parent's apex and this one with DS records. Validators expect a signed zone there.
-    pub(crate) ds_above: Option<Name>,
+    pub ds_above: Option<Name>,
     /// At most one per pool, oldest first, without those that are being deleted.
-    pub(crate) zones: Vec<Child>,
+    pub zones: Vec<Child>,
 }
 
 impl Child {
@@ -58,14 +58,14 @@ impl Child {
         self.servers.iter().any(|server| server.eq_ignore_ascii_case(host))
     }
 
-    pub(crate) fn has_key_for(&self, ds: &str) -> bool {
+    pub fn has_key_for(&self, ds: &str) -> bool {
         let names_a_key = |ds: Vec<u8>| self.keys.iter().any(|key| key.is_named_by(&ds, &self.name));
         read_stored(RecordType::DS, ds).is_ok_and(|data| names_a_key(data.to_wire()))
     }
 }
 
 impl Delegation {
-    pub(crate) fn set(&self, kind: RecordType) -> Option<&Recordset> {
+    pub fn set(&self, kind: RecordType) -> Option<&Recordset> {
         self.sets.iter().find(|set| set.kind == kind)
     }
 
@@ -74,18 +74,18 @@ impl Delegation {
     }
 
     /// The parent's NS and DS recordsets.
-    pub(crate) fn stored(&self) -> impl Iterator<Item = &Recordset> {
+    pub fn stored(&self) -> impl Iterator<Item = &Recordset> {
         self.sets.iter().filter(|set| matches!(set.kind, RecordType::Ns | RecordType::DS))
     }
 
     /// The managed recordsets that a parent which delegates its children should have at the name.
-    pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
+    pub fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
         self.derive(parent, false)
     }
 
     /// Like [`Self::wanted`], when a user's NS records have just been removed. The managed ones take their place,
     /// whichever project has the child, or that child would fail validation.
-    pub(crate) fn wanted_after_removal(&self, parent: &Zone) -> Vec<Wanted> {
+    pub fn wanted_after_removal(&self, parent: &Zone) -> Vec<Wanted> {
         let takes_over = self.set(RecordType::Ns).is_none()
             && self.source(parent, true).is_some_and(|(_, mode)| mode == Mode::Maintain);
         self.derive(parent, takes_over)
@@ -134,7 +134,7 @@ impl Delegation {
     }
 
     /// True if resolvers find the delegation here, and it fits the keys that `child` has.
-    pub(crate) fn fits(&self, child: &Child) -> bool {
+    pub fn fits(&self, child: &Child) -> bool {
         self.occluded_by.is_none()
             && match self.served(RecordType::DS) {
                 Some(set) => set.records.iter().any(|ds| child.has_key_for(ds)),
@@ -143,7 +143,7 @@ impl Delegation {
     }
 
     /// What keeps `child` from validating, as sentences for its owner. `parent` is the closest hosted zone above it.
-    pub(crate) fn warnings(&self, child: &Child, parent: &Name, is_signed: bool) -> Vec<String> {
+    pub fn warnings(&self, child: &Child, parent: &Name, is_signed: bool) -> Vec<String> {
         match &self.occluded_by {
             Some(_) if !is_signed => return Vec::new(),
             Some((at, RecordType::Ns)) => {

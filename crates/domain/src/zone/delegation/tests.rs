@@ -1,9 +1,9 @@
 //! Tests of the rules for delegations.
 
 use super::*;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::edit::tests::zone;
-use crate::domain::zone::managed;
+use crate::time::Timestamp;
+use crate::zone::edit::tests::zone;
+use crate::zone::managed;
 
 const DS: &str = "1 13 99 00";
 

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::SoaTimers;
-use crate::domain::zone::status::Progress;
+use crate::dns::name::Name;
+use crate::dns::serial::Serial;
+use crate::dns::ttl::Ttl;
+use crate::ids::{PoolId, ZoneId};
+use crate::zone::SoaTimers;
+use crate::zone::status::Progress;
 
 const APEX: &str = "example.org.";
 const WWW: &str = "www.example.org.";
 
-pub(in crate::domain::zone) fn zone() -> Zone {
+pub(in crate::zone) fn zone() -> Zone {
     Zone {
         id: ZoneId::random(),
         pool_id: PoolId::DEFAULT,

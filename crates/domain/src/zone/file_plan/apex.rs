@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa::email_of;
-use crate::domain::dns::zonefile::Findings;
-use crate::domain::dns::zonefile::import::Import;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{SoaTimers, Zone};
+use crate::dns::record_type::RecordType;
+use crate::dns::soa::email_of;
+use crate::dns::zonefile::Findings;
+use crate::dns::zonefile::import::Import;
+use crate::zone::recordset::Recordset;
+use crate::zone::{SoaTimers, Zone};
 
 pub(super) fn warn(file: &Import, zone: &Zone, stored: &[Recordset], warnings: &mut Findings) {
     let ((soa, ttl), apex) = (file.soa(), file.apex_lines());

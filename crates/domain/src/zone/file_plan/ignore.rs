@@ -1,20 +1,20 @@
 //! Patterns for the recordsets that a plan leaves alone.
 
-use crate::domain::dns::idna::from_typed;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::{Candidate, Pattern};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::idna::from_typed;
+use crate::dns::name::Name;
+use crate::dns::name_pattern::{Candidate, Pattern};
+use crate::dns::record_type::RecordType;
 
 /// `PATTERN[:TYPE,…]`.
 #[derive(Debug, Clone)]
-pub(crate) struct Ignore {
+pub struct Ignore {
     pattern: String,
     /// Empty for all types.
     types: Vec<RecordType>,
 }
 
 impl Ignore {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let invalid = |why: &dyn std::fmt::Display| format!("cannot ignore {text}: {why}");
         let (pattern, types) = text.split_once(':').map_or((text, None), |(name, types)| (name, Some(types)));
         if pattern.is_empty() || pattern.contains(',') {

@@ -10,28 +10,28 @@
 //! - The file's recordsets are read one at a time, and only the listed differences are kept.
 
 mod apex;
-pub(crate) mod edits;
+pub mod edits;
 mod ignore;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{HashMap, HashSet};
 
-pub(crate) use self::ignore::Ignore;
+pub use self::ignore::Ignore;
 use super::changeset::Step;
 use super::generation::Generation;
 use super::ownership::{Editor, Manager, Operation, Verdict};
 use super::recordset::Recordset;
 use super::recordset_rules::is_delegation;
 use super::{Zone, alias};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::Candidate;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::import::{Import, LocatedSet, Size};
-use crate::domain::dns::zonefile::{Findings, read_stored, to_text};
-use crate::domain::ids::ProjectId;
+use crate::dns::name::Name;
+use crate::dns::name_pattern::Candidate;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::import::{Import, LocatedSet, Size};
+use crate::dns::zonefile::{Findings, read_stored, to_text};
+use crate::ids::ProjectId;
 
 /// A plan is a mass deletion if it deletes more than this share of at least [`MIN_GUARDED_SETS`] recordsets.
 const MAX_DELETED_PERCENT: usize = 30;
@@ -39,35 +39,35 @@ const MIN_GUARDED_SETS: usize = 10;
 
 /// Which recordsets a file is responsible for.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Options {
-    pub(crate) ignore: Vec<Ignore>,
+pub struct Options {
+    pub ignore: Vec<Ignore>,
     /// Only create and replace.
-    pub(crate) no_delete: bool,
+    pub no_delete: bool,
     /// Recordsets of any other project are left alone.
-    pub(crate) only_project: Option<ProjectId>,
+    pub only_project: Option<ProjectId>,
     /// Differences that no change set within these limits could hold may be only counted.
-    pub(crate) limits: Option<Limits>,
+    pub limits: Option<Limits>,
 }
 
 /// The size of the largest change set.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Limits {
-    pub(crate) items: usize,
-    pub(crate) body: usize,
+pub struct Limits {
+    pub items: usize,
+    pub body: usize,
 }
 
 /// A zone as it is stored.
 #[derive(Debug)]
-pub(crate) struct Current {
-    pub(crate) zone: Zone,
-    pub(crate) sets: Vec<Recordset>,
+pub struct Current {
+    pub zone: Zone,
+    pub sets: Vec<Recordset>,
     /// The hosted zones directly below it.
-    pub(crate) children: Vec<Name>,
+    pub children: Vec<Name>,
 }
 
 impl Current {
     /// What the zone holds, managed records included.
-    pub(crate) fn size(&self) -> Size {
+    pub fn size(&self) -> Size {
         let counts = || self.sets.iter().map(|set| set.records.len() as u64);
         Size {
             sets: self.sets.len() as u64,
@@ -79,48 +79,48 @@ impl Current {
 
 /// A recordset as the file wants it.
 #[derive(Debug)]
-pub(crate) struct Content {
+pub struct Content {
     /// `None` inherits the zone's.
-    pub(crate) ttl: Option<Ttl>,
+    pub ttl: Option<Ttl>,
     /// A record that the zone already has keeps its text, which the API accepts even if it is unusual.
-    pub(crate) records: Vec<String>,
+    pub records: Vec<String>,
     /// The line of each record. Empty if the records do not come from a zone file.
-    pub(crate) lines: Vec<u32>,
+    pub lines: Vec<u32>,
     /// For a recordset that has none yet. It is never a difference by itself.
-    pub(crate) description: Option<String>,
+    pub description: Option<String>,
 }
 
 /// One recordset to change. At least one side is set.
 #[derive(Debug)]
-pub(crate) struct Difference<'a> {
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) old: Option<&'a Recordset>,
-    pub(crate) new: Option<Content>,
+pub struct Difference<'a> {
+    pub name: Name,
+    pub kind: RecordType,
+    pub old: Option<&'a Recordset>,
+    pub new: Option<Content>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Plan<'a> {
+pub struct Plan<'a> {
     /// Deletions, then replacements, then creations.
-    pub(crate) differences: Vec<Difference<'a>>,
+    pub differences: Vec<Difference<'a>>,
     /// The number of differences of each step, listed or not.
     counts: HashMap<Step, usize>,
     /// The length of the new records in the listed differences.
     listed_bytes: usize,
     /// Recordsets of the file that the zone has as they are.
-    pub(crate) unchanged: usize,
+    pub unchanged: usize,
     /// Recordsets that differ, but that the [`Options`] protect.
-    pub(crate) left_alone: usize,
-    pub(crate) is_mass_deletion: bool,
-    pub(crate) warnings: Findings,
+    pub left_alone: usize,
+    pub is_mass_deletion: bool,
+    pub warnings: Findings,
     /// What is worth knowing, but probably breaks nothing.
-    pub(crate) notes: Findings,
+    pub notes: Findings,
     /// The change that the plan reverses.
-    pub(crate) undoes: Option<Generation>,
+    pub undoes: Option<Generation>,
 }
 
 impl Difference<'_> {
-    pub(crate) const fn step(&self) -> Step {
+    pub const fn step(&self) -> Step {
         match (&self.old, &self.new) {
             (None, _) => Step::Create,
             (_, None) => Step::Delete,
@@ -130,11 +130,11 @@ impl Difference<'_> {
 }
 
 impl<'a> Plan<'a> {
-    pub(crate) fn count(&self, step: Step) -> usize {
+    pub fn count(&self, step: Step) -> usize {
         self.counts.get(&step).copied().unwrap_or(0)
     }
 
-    pub(crate) fn total(&self) -> usize {
+    pub fn total(&self) -> usize {
         self.counts.values().sum()
     }
 
@@ -238,7 +238,7 @@ impl<'a> InFile<'a> {
 }
 
 /// Plans the changes. Without a zone, they are what an import of the file would create.
-pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Options) -> Plan<'a> {
+pub fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Options) -> Plan<'a> {
     let Some(current) = current else { return plan_import(file, options.limits) };
     let mut plan = Plan::default();
     let Current { zone, sets, .. } = current;

@@ -3,9 +3,9 @@
 use std::sync::atomic::AtomicBool;
 
 use super::*;
-use crate::domain::dns::zonefile::import::{Apex, Rules};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::edit::tests::zone;
+use crate::dns::zonefile::import::{Apex, Rules};
+use crate::time::Timestamp;
+use crate::zone::edit::tests::zone;
 
 const HEAD: &str = "$ORIGIN example.org.\n$TTL 3600\n@ SOA ns.example. a.example. 9 1 1 1 1\n";
 

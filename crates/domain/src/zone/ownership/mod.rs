@@ -14,17 +14,16 @@ mod tests;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::refusal::Refusal;
+pub use self::refusal::Refusal;
 pub use self::source::Source;
-pub(crate) use self::source::{
-    Manager, give_to_alias, give_to_pool, is_open_to_pool, release_from_pool, with_source_after_write,
-};
+pub use self::source::{Manager, give_to_alias};
+pub(crate) use self::source::{give_to_pool, is_open_to_pool, release_from_pool, with_source_after_write};
 use super::recordset::Recordset;
 use super::{Zone, ZoneKind};
-use crate::domain::auth::identity::Identity;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, RecordsetId};
+use crate::auth::identity::Identity;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::ids::{ProjectId, RecordsetId};
 
 /// The project that owns a recordset, or the source from which the service derives it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,7 +50,7 @@ enum Holder {
 
 /// What a request wants of a recordset that exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Operation {
+pub enum Operation {
     Create {
         has_records: bool,
     },
@@ -64,17 +63,17 @@ pub(crate) enum Operation {
 }
 
 impl Operation {
-    pub(crate) const fn create(records: &[String]) -> Self {
+    pub const fn create(records: &[String]) -> Self {
         Self::Create { has_records: !records.is_empty() }
     }
 
-    pub(crate) const fn update(records: &[String]) -> Self {
+    pub const fn update(records: &[String]) -> Self {
         Self::Update { has_records: !records.is_empty() }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     /// The recordset is written, and keeps its holder.
     Write,
     /// Like `Write` if the policy allows it, but the recordset is another project's. Plans leave it alone.
@@ -88,7 +87,7 @@ pub(crate) enum Verdict {
 
 /// A caller in a zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Editor {
+pub struct Editor {
     /// The project for which the caller writes.
     project: Option<ProjectId>,
     zone_project: Option<ProjectId>,
@@ -98,7 +97,7 @@ pub(crate) struct Editor {
 }
 
 impl Editor {
-    pub(crate) fn of(caller: &Identity, zone: &Zone) -> Self {
+    pub fn of(caller: &Identity, zone: &Zone) -> Self {
         let acts_for_owner = caller.flags.all_projects && zone.project_id.is_some();
         let project = caller.project.as_ref().filter(|_| !acts_for_owner);
         Self { edits_managed: caller.flags.edit_managed_records, ..Self::for_project(project, zone) }
@@ -120,11 +119,11 @@ impl Editor {
         Self { project: None, zone_project: None, is_primary: true, is_shared: false, edits_managed: false };
 
     /// The project for which the caller writes.
-    pub(crate) const fn project(&self) -> Option<&ProjectId> {
+    pub const fn project(&self) -> Option<&ProjectId> {
         self.project.as_ref()
     }
 
-    pub(crate) fn decide(&self, set: &Recordset, operation: Operation) -> Verdict {
+    pub fn decide(&self, set: &Recordset, operation: Operation) -> Verdict {
         use Holder::{Alias, ApexNs, ChildKeys, Delegation, NameServerAddress, OtherProject, Soa};
         use Operation::{Create, Delete, Omit, Update};
 
@@ -142,13 +141,13 @@ impl Editor {
     }
 
     /// Whether the caller writes through a share, without privileges.
-    pub(crate) fn is_guest(&self) -> bool {
+    pub fn is_guest(&self) -> bool {
         self.is_shared && self.project != self.zone_project && !self.edits_managed
     }
 
     /// Decides about a recordset that does not exist yet. A guest may not say where one of the pool's `name_servers` is,
     /// because resolvers would go there for the zones of every project.
-    pub(crate) fn may_create(&self, set: &Recordset, name_servers: &[Name]) -> bool {
+    pub fn may_create(&self, set: &Recordset, name_servers: &[Name]) -> bool {
         let redirects = |server: &Name| match set.kind {
             RecordType::A | RecordType::Aaaa | RecordType::ALIAS | RecordType::Cname => *server == set.name,
             RecordType::Ns => server.is_within(&set.name),
@@ -159,7 +158,7 @@ impl Editor {
     }
 
     /// The holder as the API names it. Of the service's sources, a user interface needs to know only the ALIAS.
-    pub(crate) fn holder_name(&self, set: &Recordset) -> &'static str {
+    pub fn holder_name(&self, set: &Recordset) -> &'static str {
         match self.holder(set) {
             Holder::Project(_) => "project",
             Holder::OtherProject(_) => "other_project",
@@ -169,7 +168,7 @@ impl Editor {
     }
 
     /// Names a recordset that is in the way of a write, with its holder and the remedy.
-    pub(crate) fn explain(&self, set: &Recordset) -> String {
+    pub fn explain(&self, set: &Recordset) -> String {
         self.refusal(set, Operation::Delete).explanation()
     }
 
@@ -208,14 +207,14 @@ impl Editor {
     }
 
     /// Gives a new recordset to the caller's project. The apex NS recordset stays managed.
-    pub(crate) fn own(&self, set: Recordset) -> Recordset {
+    pub fn own(&self, set: Recordset) -> Recordset {
         let managed = self.is_primary && self.holder(&set) == Holder::ApexNs;
         Recordset { managed, project_id: self.project.clone(), ..set }
     }
 
     /// Returns `new`, which `operation` has made of `old`, with its holder. A recordset that is taken over loses the
     /// service's description.
-    pub(crate) fn written(&self, old: &Recordset, operation: Operation, new: Recordset) -> Recordset {
+    pub fn written(&self, old: &Recordset, operation: Operation, new: Recordset) -> Recordset {
         if self.decide(old, operation) != Verdict::TakeOver {
             return new;
         }
@@ -226,16 +225,16 @@ impl Editor {
 
 /// What a recordset was besides its data. The journal keeps it, so that the same recordset can be restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct FormerSet {
+pub struct FormerSet {
     id: RecordsetId,
-    pub(crate) project_id: Option<ProjectId>,
+    pub project_id: Option<ProjectId>,
     description: Option<String>,
     version: u64,
 }
 
 impl FormerSet {
     /// `None` unless the write deletes a user's recordset or its description. Managed ones are never restored.
-    pub(crate) fn lost_by(before: Option<&Recordset>, after: Option<&Recordset>) -> Option<Self> {
+    pub fn lost_by(before: Option<&Recordset>, after: Option<&Recordset>) -> Option<Self> {
         let old = before.filter(|old| !old.managed)?;
         let is_lost = after.is_none_or(|new| old.description.is_some() && new.description.is_none());
         is_lost.then(|| Self {
@@ -247,13 +246,13 @@ impl FormerSet {
     }
 
     /// Gives the same recordset its description again, unless it has got another.
-    pub(crate) fn describe(&self, new: Recordset) -> Recordset {
+    pub fn describe(&self, new: Recordset) -> Recordset {
         let lost = self.description.clone().filter(|_| new.id == self.id);
         Recordset { description: new.description.clone().or(lost), ..new }
     }
 
     /// Takes note of a later loss at the same name and type.
-    pub(crate) fn followed_by(&mut self, later: &Self) {
+    pub fn followed_by(&mut self, later: &Self) {
         if later.id == self.id {
             self.version = later.version;
         }
@@ -261,7 +260,7 @@ impl FormerSet {
 
     /// Returns `new` as the recordset that was. The version goes on counting, so that no precondition from before the
     /// deletion holds.
-    pub(crate) fn restore(&self, new: Recordset) -> Recordset {
+    pub fn restore(&self, new: Recordset) -> Recordset {
         let Self { id, project_id, description, version } = self.clone();
         Recordset { id, project_id, description, version: version + 2, ..new }
     }

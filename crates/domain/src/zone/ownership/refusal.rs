@@ -3,14 +3,14 @@
 use std::fmt;
 
 use super::{Holder, Operation};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, RecordsetId};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::PlacementError;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::ids::{ProjectId, RecordsetId};
+use crate::zone::recordset::Recordset;
+use crate::zone::recordset_rules::PlacementError;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub struct Refusal {
     name: Name,
     kind: RecordType,
     id: RecordsetId,
@@ -27,7 +27,7 @@ impl Refusal {
 
     /// Refuses to replace `set` with the PTR record of a floating IP of `project`. That project need not have access to
     /// the reverse zone, so the text names no other project.
-    pub(crate) fn of_floating_ip(set: &Recordset, project: &ProjectId) -> Self {
+    pub fn of_floating_ip(set: &Recordset, project: &ProjectId) -> Self {
         let holder = if set.managed {
             Holder::OtherFloatingIp
         } else if set.project_id.as_ref() == Some(project) {
@@ -38,12 +38,12 @@ impl Refusal {
         Self::new(set, holder, Operation::Create { has_records: true }, !set.managed)
     }
 
-    pub(crate) const fn is_duplicate(&self) -> bool {
+    pub const fn is_duplicate(&self) -> bool {
         matches!(self.operation, Operation::Create { .. })
     }
 
     /// Names the recordset, its holder and the remedy.
-    pub(crate) fn explanation(&self) -> String {
+    pub fn explanation(&self) -> String {
         let Self { name, kind, id, .. } = self;
         format!("{name} {kind} (id {id}) {}; {}", self.holder(), self.remedy())
     }

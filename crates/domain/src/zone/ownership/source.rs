@@ -4,9 +4,11 @@
 //! Invariant: the addresses of an ALIAS and of a name server keep the service's description through every write. The
 //! message layout of a recordset has no field for the source, so a receiver and a central of release 0.7.0 read it there.
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias;
-use crate::domain::zone::recordset::Recordset;
+use std::collections::BTreeSet;
+
+use crate::dns::record_type::RecordType;
+use crate::zone::alias;
+use crate::zone::recordset::Recordset;
 
 const ALIAS_ADDRESSES: &str = "Addresses of the ALIAS record";
 const ALIAS_PLACEHOLDER: &str = "Keeps the name of the ALIAS record in existence";
@@ -40,7 +42,7 @@ impl Source {
     }
 
     /// Reads the stored form. An unknown text is a source of a later release, and counts as the default.
-    pub(crate) fn from_text(text: &str) -> Self {
+    pub fn from_text(text: &str) -> Self {
         let known = [Kind::Alias, Kind::NameServer, Kind::FormerNameServer].map(Self);
         known.into_iter().find(|source| source.as_str() == text).unwrap_or_default()
     }
@@ -57,7 +59,7 @@ impl Source {
 
 /// Who keeps a recordset current, whoever the caller is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Manager {
+pub enum Manager {
     User,
     /// The ALIAS at its name, for its addresses and its placeholder.
     Alias,
@@ -68,7 +70,7 @@ pub(crate) enum Manager {
 }
 
 impl Manager {
-    pub(crate) fn of(set: &Recordset) -> Self {
+    pub fn of(set: &Recordset) -> Self {
         match set.source.0 {
             _ if !set.managed => Self::User,
             _ if alias::is_placeholder(set.kind, &set.records) => Self::Alias,
@@ -80,7 +82,7 @@ impl Manager {
 }
 
 /// Gives a recordset to the ALIAS at its name.
-pub(crate) fn give_to_alias(set: Recordset) -> Recordset {
+pub fn give_to_alias(set: Recordset) -> Recordset {
     match set.kind {
         RecordType::Ptr => managed_by(Kind::Other, ALIAS_PLACEHOLDER, set),
         _ => managed_by(Kind::Alias, ALIAS_ADDRESSES, set),

@@ -1,9 +1,9 @@
 //! The table of caller, zone, recordset and operation.
 
 use super::*;
-use crate::domain::auth::identity::CallerFlags;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::{alias, edit};
+use crate::auth::identity::CallerFlags;
+use crate::time::Timestamp;
+use crate::zone::{alias, edit};
 
 const OPERATIONS: [Operation; 6] = [
     Operation::Create { has_records: true },

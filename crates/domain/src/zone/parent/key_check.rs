@@ -11,19 +11,19 @@
 mod tests;
 
 use super::{Child, Parent, State, compare, ds_objection, list};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::key::Key;
-use crate::domain::dnssec::lifecycle::{Cohort, Lifecycle};
-use crate::domain::dnssec::start::Start;
-use crate::domain::dnssec::{ds_names_key, usable_ds};
-use crate::domain::pool::{Pool, ns_addresses, ownership};
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::dnssec::key::Key;
+use crate::dnssec::lifecycle::{Cohort, Lifecycle};
+use crate::dnssec::start::Start;
+use crate::dnssec::{ds_names_key, usable_ds};
+use crate::pool::{Pool, ns_addresses, ownership};
+use crate::time::Timestamp;
 
-pub(crate) const HOW_TO_FORCE: &str = "To go on anyway, add --force, or force=true in the API";
+pub const HOW_TO_FORCE: &str = "To go on anyway, add --force, or force=true in the API";
 /// `zone apply` also imports, but its `--force` has another meaning.
-pub(crate) const HOW_TO_FORCE_IMPORT: &str =
+pub const HOW_TO_FORCE_IMPORT: &str =
     "To go on anyway, use `ordain zone import --force`, or force=true in the API";
 const BRING_KEYS: &str = "Bring the keys with `ordain zone import --key-dir DIR` or `--key FILE`, or remove the DS \
                           record and wait for its TTL";
@@ -37,7 +37,7 @@ const EXCHANGE: &str = "The pool's name servers would answer for this zone at on
 
 /// What is known of the parent's records for a zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub enum Answer {
     /// The caller overrides the check.
     Forced,
     /// No resolvers are configured, or no registry delegates such a name.
@@ -49,7 +49,7 @@ pub(crate) enum Answer {
 
 /// Where the contents of a new primary zone come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     Empty,
     File {
         has_signatures: bool,
@@ -62,22 +62,22 @@ pub(crate) enum Origin {
 
 /// A primary zone that is about to be published for the first time.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Arrival<'a> {
-    pub(crate) zone: &'a Name,
-    pub(crate) pool: &'a Pool,
+pub struct Arrival<'a> {
+    pub zone: &'a Name,
+    pub pool: &'a Pool,
     /// The keys that were given for it.
-    pub(crate) start: Option<&'a Start>,
-    pub(crate) origin: Origin,
-    pub(crate) now: Timestamp,
+    pub start: Option<&'a Start>,
+    pub origin: Origin,
+    pub now: Timestamp,
 }
 
 /// What the database knows of the name of an [`Arrival`].
 #[derive(Debug, Default)]
-pub(crate) struct Stored {
+pub struct Stored {
     /// The DS records that an owner has put into the parent, if that is hosted in the same pool.
-    pub(crate) hosted_ds: Option<Vec<String>>,
+    pub hosted_ds: Option<Vec<String>>,
     /// The keys of the project's last deleted zone of this name. Another project's must not affect the result.
-    pub(crate) deleted: Option<Lifecycle>,
+    pub deleted: Option<Lifecycle>,
 }
 
 /// True for a name of RFC 2606, which no user can have delegated on the internet.
@@ -88,7 +88,7 @@ fn is_reserved(zone: &Name) -> bool {
 }
 
 impl Arrival<'_> {
-    pub(crate) fn objection(&self, answer: &Answer, stored: &Stored) -> Option<String> {
+    pub fn objection(&self, answer: &Answer, stored: &Stored) -> Option<String> {
         let cause = if stored.hosted_ds.as_ref().is_some_and(|records| self.lacks_key_for(records)) {
             // The parent may be another project's, so neither its name nor its records are given.
             const HOSTED: &str = "The parent zone is hosted here and has DS records for this zone";
@@ -211,7 +211,7 @@ impl Arrival<'_> {
 }
 
 /// Objects to a confirmation of the change of the DS records that the zone waits for.
-pub(crate) fn confirmation(zone: &Name, waiting: &Lifecycle, answer: &Answer) -> Option<String> {
+pub fn confirmation(zone: &Name, waiting: &Lifecycle, answer: &Answer) -> Option<String> {
     let cause = match answer {
         Answer::Found(parent) => ds_objection(zone, waiting, parent)?,
         // The wait for caches counts from the confirmation, so a later answer could not make up for this one.
@@ -224,7 +224,7 @@ pub(crate) fn confirmation(zone: &Name, waiting: &Lifecycle, answer: &Answer) ->
 }
 
 /// Objects to the step that is due by the clock and removes keys.
-pub(crate) fn timed_removal(zone: &Name, due: &Lifecycle, answer: &Answer) -> Option<String> {
+pub fn timed_removal(zone: &Name, due: &Lifecycle, answer: &Answer) -> Option<String> {
     match answer {
         Answer::Found(parent) => {
             let leaving = due.keys.iter().filter(|(_, cohort)| !due.enabled || *cohort == Cohort::Outgoing);
@@ -237,7 +237,7 @@ pub(crate) fn timed_removal(zone: &Name, due: &Lifecycle, answer: &Answer) -> Op
 }
 
 /// Objects to a change that removes keys without a wait: extra keys, or keys whose DS record was never offered.
-pub(crate) fn immediate_removal(
+pub fn immediate_removal(
     zone: &Name,
     (before, after): (&Lifecycle, &Lifecycle),
     answer: &Answer,
@@ -261,7 +261,7 @@ pub(crate) fn immediate_removal(
 }
 
 /// Objects to giving up keys that only the name servers have. `own` are the keys that remain.
-pub(crate) fn key_loss(zone: &Name, own: Option<&Lifecycle>, answer: &Answer) -> Option<String> {
+pub fn key_loss(zone: &Name, own: Option<&Lifecycle>, answer: &Answer) -> Option<String> {
     let cause = match answer {
         Answer::Found(parent) => {
             let (usable, keys) = (usable_ds(&parent.ds), own.map(entry_keys).unwrap_or_default());
@@ -281,7 +281,7 @@ pub(crate) fn key_loss(zone: &Name, own: Option<&Lifecycle>, answer: &Answer) ->
 
 /// Objects to undeleting a primary zone whose keys are `own`. `hosted_ds` is as in [`Stored`]. An undeletion often ends
 /// an outage, so it needs no answer.
-pub(crate) fn undeletion(
+pub fn undeletion(
     zone: &Name,
     own: Option<&Lifecycle>,
     hosted_ds: &[String],
@@ -308,12 +308,12 @@ pub(crate) fn undeletion(
 }
 
 /// True while a zone that moves in by an exchange of public keys has no confirmed DS record of its own.
-pub(crate) fn is_exchanging(keys: &Lifecycle) -> bool {
+pub fn is_exchanging(keys: &Lifecycle) -> bool {
     !keys.extra.is_empty() && !keys.is_delegated && !keys.keys.iter().any(|(key, _)| key.is_imported())
 }
 
 /// Objects to replacing an old primary's copy of a zone that [`is_exchanging`].
-pub(crate) fn takeover(zone: &Name, keys: &Lifecycle, answer: &Answer) -> Option<String> {
+pub fn takeover(zone: &Name, keys: &Lifecycle, answer: &Answer) -> Option<String> {
     if let Answer::Found(parent) = answer
         && (usable_ds(&parent.ds).is_empty() || !naming(zone, parent, &entry_keys(keys)).is_empty())
     {

@@ -5,18 +5,18 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{State, Verdict};
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// Why resolvers do not get, or do not accept, the answers of a zone that is or was delegated here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Problem {
+pub enum Problem {
     Lost,
     WrongDs,
     WrongGlue,
 }
 
 impl Problem {
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Lost => "delegation_lost",
             Self::WrongDs => "wrong_ds",
@@ -28,16 +28,16 @@ impl Problem {
 /// The result of the last check that the parent has answered. The [`State`] and the [`Problem`] are text, so that an
 /// older process can pass on a newer one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LastVerdict {
-    pub(crate) state: String,
-    pub(crate) problem: Option<String>,
+pub struct LastVerdict {
+    pub state: String,
+    pub problem: Option<String>,
     /// This or an earlier check has found the zone wholly or partly delegated here.
-    pub(crate) was_here: bool,
-    pub(crate) checked_at: Timestamp,
+    pub was_here: bool,
+    pub checked_at: Timestamp,
 }
 
 impl LastVerdict {
-    pub(crate) fn after(previous: Option<&Self>, verdict: &Verdict, now: Timestamp) -> Self {
+    pub fn after(previous: Option<&Self>, verdict: &Verdict, now: Timestamp) -> Self {
         let is_here = matches!(verdict.state, State::Here | State::PartlyHere);
         let was_here = is_here || previous.is_some_and(|last| last.was_here);
         let problem = if !is_here {
@@ -56,7 +56,7 @@ impl LastVerdict {
     }
 
     /// True if a periodic check with this interval may skip the zone, because another check has just found no problem.
-    pub(crate) fn is_fresh(&self, interval: Duration, now: Timestamp) -> bool {
+    pub fn is_fresh(&self, interval: Duration, now: Timestamp) -> bool {
         self.problem.is_none() && self.checked_at <= now && now.since(self.checked_at) < interval / 2
     }
 }

@@ -8,7 +8,7 @@
 //! - Only a zone that is wholly delegated here is advised to add a DS record, because other servers lack its keys.
 //!   The exception is a record beside that of another signer, whose keys the zone publishes.
 
-pub(crate) mod key_check;
+pub mod key_check;
 mod last;
 #[cfg(test)]
 mod tests;
@@ -18,48 +18,48 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::last::{LastVerdict, Problem};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::lifecycle::Lifecycle;
-use crate::domain::dnssec::{ds_names_key, usable_ds};
+pub use self::last::{LastVerdict, Problem};
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::read_stored;
+use crate::dnssec::lifecycle::Lifecycle;
+use crate::dnssec::{ds_names_key, usable_ds};
 
 /// Name servers, each with the addresses that are known for it.
-pub(crate) type Servers = BTreeMap<Name, BTreeSet<IpAddr>>;
+pub type Servers = BTreeMap<Name, BTreeSet<IpAddr>>;
 
 /// What the servers of the parent zone publish, taken together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Parent {
-    pub(crate) name: Name,
+pub struct Parent {
+    pub name: Name,
     /// The NS records with their glue.
-    pub(crate) servers: Servers,
+    pub servers: Servers,
     /// The data of the DS records.
-    pub(crate) ds: BTreeSet<String>,
+    pub ds: BTreeSet<String>,
     /// Their greatest TTL. A worker of 0.7.0 does not report it.
     #[serde(default)]
-    pub(crate) ds_ttl: Option<u32>,
+    pub ds_ttl: Option<u32>,
     /// Every server that answered also hosts the zone. `servers` are then the zone's own NS records, without glue.
-    pub(crate) hides_referral: bool,
-    pub(crate) servers_disagree: bool,
+    pub hides_referral: bool,
+    pub servers_disagree: bool,
 }
 
 /// What the zone expects of its parent.
 #[derive(Debug, Default)]
-pub(crate) struct Child {
-    pub(crate) servers: Servers,
+pub struct Child {
+    pub servers: Servers,
     /// The data of the DNSKEY records that a DS record may name. Empty if the zone is unsigned.
-    pub(crate) keys: Vec<String>,
+    pub keys: Vec<String>,
     /// The keys that the parent should name now: the data of the DNSKEY record, and of its DS record.
-    pub(crate) offered: Vec<(String, String)>,
+    pub offered: Vec<(String, String)>,
     /// The zone also publishes keys of another signer, which may still need its DS record.
-    pub(crate) has_extra_keys: bool,
+    pub has_extra_keys: bool,
     /// The zone is outside the default pool, so it may be the internal view of a public name.
-    pub(crate) may_be_internal: bool,
+    pub may_be_internal: bool,
     /// A rollover no longer waits for the parent, so only the keys in `offered` will remain.
-    pub(crate) is_about_to_remove_old_key: bool,
+    pub is_about_to_remove_old_key: bool,
     /// The zone's keys, while their next step waits for a change of the DS records.
-    pub(crate) waiting: Option<Lifecycle>,
+    pub waiting: Option<Lifecycle>,
 }
 
 impl Child {
@@ -69,7 +69,7 @@ impl Child {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum State {
+pub enum State {
     Here,
     PartlyHere,
     Elsewhere,
@@ -82,7 +82,7 @@ pub(crate) enum State {
 }
 
 impl State {
-    pub(crate) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Here => "here",
             Self::PartlyHere => "partly_here",
@@ -96,22 +96,22 @@ impl State {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Verdict {
-    pub(crate) state: State,
-    pub(crate) summary: String,
+pub struct Verdict {
+    pub state: State,
+    pub summary: String,
     /// Each with its correction, in the order in which to make them.
-    pub(crate) faults: Vec<String>,
+    pub faults: Vec<String>,
     /// What does no harm.
-    pub(crate) notes: Vec<String>,
+    pub notes: Vec<String>,
     /// The first fault of the DS records or the glue, if resolvers come here for the zone.
-    pub(crate) alarm: Option<String>,
-    pub(crate) parent: Option<Parent>,
+    pub alarm: Option<String>,
+    pub parent: Option<Parent>,
     /// Validating resolvers reject the answers from here, or will at the end of a rollover.
     #[serde(default)]
     pub(crate) has_wrong_ds: bool,
     /// Why it would be false to confirm the change of the DS records that the zone waits for.
     #[serde(default)]
-    pub(crate) ds_objection: Option<String>,
+    pub ds_objection: Option<String>,
 }
 
 impl Verdict {
@@ -128,21 +128,21 @@ impl Verdict {
         }
     }
 
-    pub(crate) fn off() -> Self {
+    pub fn off() -> Self {
         Self::new(State::Off, "The parent zone was not asked, because [delegation] resolvers is not set.")
     }
 
-    pub(crate) fn private() -> Self {
+    pub fn private() -> Self {
         Self::new(State::Private, "The name is for private use, so no registrar delegates it.")
     }
 
-    pub(crate) fn unknown(reason: &str) -> Self {
+    pub fn unknown(reason: &str) -> Self {
         Self::new(State::Unknown, format!("The delegation could not be checked: {reason}."))
     }
 }
 
 /// True for the names that resolvers answer locally (RFC 6303, 6761, 7793, 8375), and for zones such as `lan`.
-pub(crate) fn is_private(zone: &Name) -> bool {
+pub fn is_private(zone: &Name) -> bool {
     let key = zone.key();
     match key.rsplit_terminator('.').collect::<Vec<_>>().as_slice() {
         [_]
@@ -158,7 +158,7 @@ pub(crate) fn is_private(zone: &Name) -> bool {
     }
 }
 
-pub(crate) fn compare(zone: &Name, child: &Child, parent: Parent) -> Verdict {
+pub fn compare(zone: &Name, child: &Child, parent: Parent) -> Verdict {
     if parent.servers.is_empty() && parent.name.is_root() {
         return Verdict::private();
     }

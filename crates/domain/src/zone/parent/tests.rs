@@ -1,7 +1,7 @@
 //! Verdicts for the states in which a parent can be.
 
 use super::*;
-use crate::domain::time::Timestamp;
+use crate::time::Timestamp;
 
 /// A key of `example.test.`, and the DS records that `dnssec-dsfromkey` computes for it.
 const KEY: &str = "257 3 15 aYJdogBaxm7IusBjA3iG/1J/d4PRquzIB+x+jG3nx/U=";

@@ -6,9 +6,9 @@
 
 use std::borrow::Cow;
 
-use crate::domain::dns::rdata::{Field, RData};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::{read_stored, split_record, to_text};
+use crate::dns::rdata::{Field, RData};
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::{read_stored, split_record, to_text};
 
 /// Maximum octets in a character string.
 const MAX_STRING: usize = 255;
@@ -27,7 +27,7 @@ pub(crate) fn stored(kind: RecordType, content: &str) -> String {
 }
 
 /// The content for a stored text.
-pub(crate) fn shown(kind: RecordType, text: &str) -> Cow<'_, str> {
+pub fn shown(kind: RecordType, text: &str) -> Cow<'_, str> {
     if is_text(kind) && text.contains(SPLIT) {
         let joined = join_split_strings(text);
         if split_long_strings(&joined) == text {
@@ -44,7 +44,7 @@ pub(crate) fn shown(kind: RecordType, text: &str) -> Cow<'_, str> {
 }
 
 /// TXT and SPF, whose content is a list of quoted strings.
-pub(crate) const fn is_text(kind: RecordType) -> bool {
+pub const fn is_text(kind: RecordType) -> bool {
     matches!(kind, RecordType::Txt | RecordType::Spf)
 }
 
@@ -119,7 +119,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::domain::dns::rdata::unescape;
+    use crate::dns::rdata::unescape;
 
     #[test]
     fn stored_text_gets_the_fields_and_quotes_of_a_zone_file() {

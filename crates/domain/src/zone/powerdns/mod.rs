@@ -1,31 +1,31 @@
 //! Zones and recordsets as the PowerDNS API shows and changes them.
 
-pub(crate) mod content;
-pub(crate) mod patch;
+pub mod content;
+pub mod patch;
 
 use serde::{Deserialize, Serialize};
 
 /// Zone fields without effect, which clients compare with their configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct EchoedFields {
+pub struct EchoedFields {
     /// A primary zone's kind is Master instead of Native.
-    pub(crate) is_master: bool,
-    pub(crate) account: String,
-    pub(crate) catalog: String,
-    pub(crate) soa_edit_api: String,
+    pub is_master: bool,
+    pub account: String,
+    pub catalog: String,
+    pub soa_edit_api: String,
 }
 
 /// A partial update. `None` leaves a field unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct EchoedChanges {
-    pub(crate) is_master: Option<bool>,
-    pub(crate) account: Option<String>,
-    pub(crate) catalog: Option<String>,
-    pub(crate) soa_edit_api: Option<String>,
+pub struct EchoedChanges {
+    pub is_master: Option<bool>,
+    pub account: Option<String>,
+    pub catalog: Option<String>,
+    pub soa_edit_api: Option<String>,
 }
 
 impl EchoedChanges {
-    pub(crate) fn applied_to(self, old: EchoedFields) -> EchoedFields {
+    pub fn applied_to(self, old: EchoedFields) -> EchoedFields {
         EchoedFields {
             is_master: self.is_master.unwrap_or(old.is_master),
             account: self.account.unwrap_or(old.account),

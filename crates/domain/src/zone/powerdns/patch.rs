@@ -13,39 +13,39 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::content;
-use crate::domain::dns::hostname::{check_email, parse_owner};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa::email_of;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::RecordsetId;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
-use crate::domain::zone::changeset::{Item, Step, Subject};
-use crate::domain::zone::ownership::{Editor, Operation, Verdict};
-use crate::domain::zone::record_list::{Key, RecordList, key};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::{PlacementError, Volume};
-use crate::domain::zone::timers::TimerChanges;
-use crate::domain::zone::{Zone, ZoneKind, edit};
+use crate::dns::hostname::{check_email, parse_owner};
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, Soa};
+use crate::dns::record_type::RecordType;
+use crate::dns::soa::email_of;
+use crate::dns::ttl::Ttl;
+use crate::ids::RecordsetId;
+use crate::zone::alias::{self, ADDRESS_TYPES, AliasError};
+use crate::zone::changeset::{Item, Step, Subject};
+use crate::zone::ownership::{Editor, Operation, Verdict};
+use crate::zone::record_list::{Key, RecordList, key};
+use crate::zone::recordset::Recordset;
+use crate::zone::recordset_rules::{PlacementError, Volume};
+use crate::zone::timers::TimerChanges;
+use crate::zone::{Zone, ZoneKind, edit};
 
 /// One element of `rrsets`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RrsetChange {
+pub struct RrsetChange {
     /// The zero-based index in the request.
-    pub(crate) at: u32,
-    pub(crate) name: Name,
-    pub(crate) kind: RecordType,
-    pub(crate) records: RecordsChange,
+    pub at: u32,
+    pub name: Name,
+    pub kind: RecordType,
+    pub records: RecordsChange,
     /// `None` leaves the TTL unchanged.
-    pub(crate) ttl: Option<Ttl>,
+    pub ttl: Option<Ttl>,
     /// `None` leaves the description unchanged; `Some(None)` clears it.
-    pub(crate) description: Option<Option<String>>,
+    pub description: Option<Option<String>>,
 }
 
 /// What happens to the records, which are given as content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum RecordsChange {
+pub enum RecordsChange {
     Keep,
     /// An empty list deletes the recordset, if it exists.
     Replace(Vec<String>),
@@ -55,14 +55,14 @@ pub(crate) enum RecordsChange {
 
 /// A change with its content parsed.
 #[derive(Debug)]
-pub(crate) struct Parsed<'a> {
-    pub(crate) change: &'a RrsetChange,
+pub struct Parsed<'a> {
+    pub change: &'a RrsetChange,
     /// For each content, the text to store and its key.
     records: Vec<(String, Key)>,
 }
 
 impl RrsetChange {
-    pub(crate) fn contents(&self) -> &[String] {
+    pub fn contents(&self) -> &[String] {
         match &self.records {
             RecordsChange::Keep => &[],
             RecordsChange::Replace(all) | RecordsChange::Extend(all) | RecordsChange::Prune(all) => all,
@@ -70,7 +70,7 @@ impl RrsetChange {
     }
 
     /// Parses the content, unless there is more than any recordset can hold.
-    pub(crate) fn parse(&self) -> Result<Parsed<'_>, PatchError> {
+    pub fn parse(&self) -> Result<Parsed<'_>, PatchError> {
         if self.contents().len() > Volume::MAX_RECORDS {
             return Err(PatchError::TooLarge);
         }
@@ -85,7 +85,7 @@ impl RrsetChange {
 
 /// Why a change has no item, although it changes something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub(crate) enum PatchError {
+pub enum PatchError {
     #[error("a comment needs a recordset that has records")]
     CommentWithoutRecords,
     #[error("{}", PlacementError::TooLarge)]
@@ -118,17 +118,17 @@ struct Data {
 
 /// What a PATCH changes.
 #[derive(Debug)]
-pub(crate) struct Plan {
-    pub(crate) items: Vec<Item>,
-    pub(crate) soa: Option<SoaChanges>,
+pub struct Plan {
+    pub items: Vec<Item>,
+    pub soa: Option<SoaChanges>,
 }
 
 /// The fields of the zone that a declared SOA record sets.
 #[derive(Debug)]
-pub(crate) struct SoaChanges {
+pub struct SoaChanges {
     /// `None` if the zone has this mailbox already.
-    pub(crate) email: Option<String>,
-    pub(crate) timers: TimerChanges,
+    pub email: Option<String>,
+    pub timers: TimerChanges,
 }
 
 /// The effect of all changes of one recordset.
@@ -140,7 +140,7 @@ enum Outcome {
 
 /// Returns the plan that makes the changes, or each error with the index of its change. `stored` looks up the zone's
 /// recordsets at the names of the changes.
-pub(crate) fn plan<'a>(
+pub fn plan<'a>(
     zone: &Zone,
     editor: &Editor,
     changes: &[Parsed<'_>],

@@ -8,11 +8,11 @@
 use std::time::Duration;
 
 use super::{SerialCheck, furthest_ahead, quiet_time};
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::{Zone, ZoneKind};
+use crate::dns::serial::Serial;
+use crate::pool::threshold::Answer;
+use crate::time::Timestamp;
+use crate::zone::generation::Generation;
+use crate::zone::{Zone, ZoneKind};
 
 /// The time that servers get for a version of a catalog before it is renewed, and the time added for each member.
 const CATALOG_GRACE: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ const CATALOG_GRACE_PER_MEMBER: Duration = Duration::from_millis(2);
 
 /// Why a zone may need a new serial.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Cause<'a> {
+pub enum Cause<'a> {
     /// A name server has this serial, which was never published.
     Ahead(Serial),
     /// The name servers were asked, and none is ahead.
@@ -40,7 +40,7 @@ pub(crate) enum Cause<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reaction {
+pub enum Reaction {
     Nothing,
     /// The waiting changes get a serial that satisfies this check.
     SetFloor(SerialCheck),
@@ -54,7 +54,7 @@ pub(crate) enum Reaction {
 
 impl SerialCheck {
     /// Decides what `cause` means for `zone`, whose state of checking is `self`.
-    pub(crate) fn react(self, zone: &Zone, cause: Cause<'_>, now: Timestamp) -> Reaction {
+    pub fn react(self, zone: &Zone, cause: Cause<'_>, now: Timestamp) -> Reaction {
         if let Cause::LostCopy(lost) = cause {
             let ahead = newest_ahead(zone, &[Answer::Serial(lost)]);
             return self.republish_above(zone, ahead);
@@ -192,8 +192,8 @@ fn is_recent(catalog: &Zone, now: Timestamp) -> bool {
 mod tests {
     use super::Cause::*;
     use super::*;
-    use crate::domain::zone::serial_check::Raises;
-    use crate::domain::zone::status::Progress;
+    use crate::zone::serial_check::Raises;
+    use crate::zone::status::Progress;
 
     const NOW: Timestamp = Timestamp::from_micros(1_800_000_000_000_000);
     const SERIAL: u32 = 2_026_122_601;
@@ -209,7 +209,7 @@ mod tests {
             serial: Serial::new(SERIAL),
             progress: Progress { propagated: Generation::FIRST, ..Progress::created() },
             published_at: Some(NOW.minus(Duration::from_secs(60))),
-            ..crate::domain::zone::edit::tests::zone()
+            ..crate::zone::edit::tests::zone()
         };
         let mut check = SerialCheck::default();
         for word in words.split_whitespace() {

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
 
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 const IPV4_SUFFIX: &str = "in-addr.arpa.";
 const IPV6_SUFFIX: &str = "ip6.arpa.";

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::{Candidate, Pattern, may_match_in};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::tsig_key::TsigAlgorithm;
-use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
-use crate::domain::time::Timestamp;
+use crate::dns::name::Name;
+use crate::dns::name_pattern::{Candidate, Pattern, may_match_in};
+use crate::dns::record_type::RecordType;
+use crate::dns::tsig_key::TsigAlgorithm;
+use crate::ids::{ProjectId, UpdateKeyId, ZoneId};
+use crate::time::Timestamp;
 
 /// An update key, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct Grant {
 
 /// The names of a [`Grant`], prepared for matching.
 #[derive(Debug)]
-pub(crate) struct Patterns(Option<Vec<Pattern>>);
+pub struct Patterns(Option<Vec<Pattern>>);
 
 impl Patterns {
     pub(crate) fn cover(&self, name: &Candidate) -> bool {
@@ -49,12 +49,12 @@ impl Grant {
         may_match_in(pattern, zone)
     }
 
-    pub(crate) fn patterns(&self) -> Patterns {
+    pub fn patterns(&self) -> Patterns {
         Patterns(self.names.as_ref().map(|all| all.iter().map(|text| Pattern::new(text)).collect()))
     }
 
     /// The types as the API shows them.
-    pub(crate) fn type_names(&self) -> Option<Vec<String>> {
+    pub fn type_names(&self) -> Option<Vec<String>> {
         self.types.as_ref().map(|types| types.iter().map(ToString::to_string).collect())
     }
 

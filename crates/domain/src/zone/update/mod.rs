@@ -19,11 +19,11 @@ use self::key::{Grant, Patterns};
 use self::node::Node;
 use super::changeset::Item;
 use super::recordset::Recordset;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern::Candidate;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::name_pattern::Candidate;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// The content of an UPDATE message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,12 +72,12 @@ pub enum UpdateError {
 
 /// The zone and the limits that an update is evaluated against.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Rules<'a> {
-    pub(crate) zone: &'a Name,
-    pub(crate) default_ttl: Ttl,
-    pub(crate) grant: &'a Grant,
-    pub(crate) min_ttl: u32,
-    pub(crate) supported: &'a [RecordType],
+pub struct Rules<'a> {
+    pub zone: &'a Name,
+    pub default_ttl: Ttl,
+    pub grant: &'a Grant,
+    pub min_ttl: u32,
+    pub supported: &'a [RecordType],
 }
 
 impl Prerequisite {
@@ -104,12 +104,12 @@ impl Operation {
 
 impl Update {
     /// Every name that the update reads or writes, with repetitions.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub fn names(&self) -> impl Iterator<Item = &Name> {
         self.prerequisites.iter().map(|(name, _)| name).chain(self.operations.iter().map(|(name, _)| name))
     }
 
     /// The names at which the update mentions a type that the signer generates, with repetitions.
-    pub(crate) fn names_with_signing_data(&self) -> impl Iterator<Item = &Name> {
+    pub fn names_with_signing_data(&self) -> impl Iterator<Item = &Name> {
         let read = self.prerequisites.iter().map(|(name, prerequisite)| (name, prerequisite.kind()));
         let written = self.operations.iter().map(|(name, operation)| (name, operation.kind()));
         read.chain(written)
@@ -119,7 +119,7 @@ impl Update {
 
     /// Returns the equivalent change set, whose names and data are valid in DNS. `stored` must include all recordsets
     /// at [`Self::names`], and the signer's RRsets at [`Self::names_with_signing_data`] as managed recordsets.
-    pub(crate) fn evaluate<'a>(
+    pub fn evaluate<'a>(
         &self,
         rules: &Rules<'_>,
         stored: impl IntoIterator<Item = &'a Recordset>,
@@ -193,7 +193,7 @@ impl Update {
 }
 
 /// Checks that a key with these patterns may change a name.
-pub(crate) fn check_name(patterns: &Patterns, name: &Name) -> Result<(), UpdateError> {
+pub fn check_name(patterns: &Patterns, name: &Name) -> Result<(), UpdateError> {
     match patterns.cover(&Candidate::of(name)) {
         true => Ok(()),
         false => Err(UpdateError::Refused(format!("{name} is not among the key's names"))),

@@ -11,16 +11,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Display;
 
 use super::{Operation, Rules, UpdateError};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::to_text;
-use crate::domain::zone::changeset::{Item, Step, Subject};
-use crate::domain::zone::ownership::{self, Editor, Verdict};
-use crate::domain::zone::record_list::{self, Key, RecordList};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::Volume;
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, Soa};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::to_text;
+use crate::zone::changeset::{Item, Step, Subject};
+use crate::zone::ownership::{self, Editor, Verdict};
+use crate::zone::record_list::{self, Key, RecordList};
+use crate::zone::recordset::Recordset;
+use crate::zone::recordset_rules::Volume;
 
 const WKS: RecordType = RecordType::Other(11);
 /// The octets of a WKS record's address and protocol.

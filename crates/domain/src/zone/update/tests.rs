@@ -1,15 +1,15 @@
 //! Tests of the prerequisites and operations of RFC 2136, section 3.
 
-use super::*;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::changeset::Subject;
-use crate::domain::zone::recordset::Source;
-use crate::domain::zone::status::{Action, Progress, Status};
-
 use Operation::{DeleteName, DeleteRecord, DeleteSet};
 use RecordType::{A, Cname, Mx, Ns, Soa, Txt};
+
+use super::*;
+use crate::dns::zonefile::read_stored;
+use crate::ids::{RecordsetId, ZoneId};
+use crate::time::Timestamp;
+use crate::zone::changeset::Subject;
+use crate::zone::recordset::Source;
+use crate::zone::status::{Action, Progress, Status};
 
 const WKS: RecordType = RecordType::Other(11);
 const NSEC: RecordType = RecordType::Other(47);

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | an event | this file |
 //! | state in memory | the component's `collect`, or a new `Metrics::add_collector` where the deployment starts it |
-//! | a value from the database | `read` in `src/deployment/telemetry/database.rs`, with an indexed query in `src/store/repo/admin/gauges.rs` |
+//! | a value from the database | `read` in `src/deployment/telemetry/database.rs`, with an indexed query in `crates/store/src/repo/admin/gauges.rs` |
 //!
 //! Label values must not come from clients. Tests require that each metric is in `docs/reference/metrics.md`, that
 //! each one named in `packaging/monitoring/` has samples, and that each alert has a case in `alerts_test.yaml`.
@@ -54,7 +54,7 @@ struct Nameserver {
 }
 
 #[derive(Debug)]
-pub(crate) struct Instruments {
+pub struct Instruments {
     requests: Family<(Route, Status), Counter>,
     request_seconds: Family<Route, Histogram>,
     messages: Family<(Method, Outcome), Counter>,
@@ -140,13 +140,13 @@ impl Instruments {
         }
     }
 
-    pub(crate) fn request(&self, method: &'static str, route: Arc<str>, status: u16, took: Duration) {
+    pub fn request(&self, method: &'static str, route: Arc<str>, status: u16, took: Duration) {
         let route = Route { method, route };
         self.request_seconds.get_or_create(&route).observe(took.as_secs_f64());
         self.requests.get_or_create(&(route, Status { status })).inc();
     }
 
-    pub(crate) fn message(
+    pub fn message(
         &self,
         service: &'static str,
         method: &'static str,
@@ -159,7 +159,7 @@ impl Instruments {
     }
 
     /// `took` is given for a successful propagation.
-    pub(crate) fn propagation(&self, outcome: &'static str, took: Option<Duration>) {
+    pub fn propagation(&self, outcome: &'static str, took: Option<Duration>) {
         self.propagations.get_or_create(&Outcome { outcome }).inc();
         if let Some(took) = took {
             self.propagation_seconds.observe(took.as_secs_f64());
@@ -167,7 +167,7 @@ impl Instruments {
     }
 
     /// `lag` is given if the poll is the first to show a version.
-    pub(crate) fn poll(&self, nameserver: String, outcome: &'static str, lag: Option<Duration>) {
+    pub fn poll(&self, nameserver: String, outcome: &'static str, lag: Option<Duration>) {
         let nameserver = Nameserver { nameserver };
         if let Some(lag) = lag {
             self.lag_seconds.get_or_create(&nameserver).observe(lag.as_secs_f64());
@@ -177,24 +177,24 @@ impl Instruments {
 
     /// Records whether a name server lacked a version when its propagation ended. The counter starts at zero, so that
     /// Prometheus sees the first miss as an increase.
-    pub(crate) fn propagation_ended(&self, nameserver: String, missed: bool) {
+    pub fn propagation_ended(&self, nameserver: String, missed: bool) {
         self.missed.get_or_create(&Nameserver { nameserver }).inc_by(u64::from(missed));
     }
 
-    pub(crate) fn audited(&self, nameserver: String, outcome: &'static str, zones: u64) {
+    pub fn audited(&self, nameserver: String, outcome: &'static str, zones: u64) {
         self.audits.get_or_create(&(Nameserver { nameserver }, Outcome { outcome })).inc_by(zones);
     }
 
-    pub(crate) fn unknown_zones(&self, nameserver: String, zones: usize) {
+    pub fn unknown_zones(&self, nameserver: String, zones: usize) {
         let zones = i64::try_from(zones).unwrap_or(i64::MAX);
         self.unknown_zones.get_or_create(&Nameserver { nameserver }).set(zones);
     }
 
-    pub(crate) fn alias_lookup(&self, outcome: &'static str) {
+    pub fn alias_lookup(&self, outcome: &'static str) {
         self.alias_lookups.get_or_create(&Outcome { outcome }).inc();
     }
 
-    pub(crate) fn refresh(&self, outcome: &'static str) {
+    pub fn refresh(&self, outcome: &'static str) {
         self.refreshes.get_or_create(&Outcome { outcome }).inc();
     }
 }

@@ -19,13 +19,13 @@ use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
 use prometheus_client::registry::Registry;
 
 pub(crate) use self::instruments::Instruments;
-pub(crate) use self::samples::Samples;
+pub use self::samples::Samples;
 
-pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
+pub const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
 /// A registry. Cheap to clone. The default is disabled and records nothing.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Metrics(Option<Arc<Shared>>);
+pub struct Metrics(Option<Arc<Shared>>);
 
 #[derive(Debug)]
 struct Shared {
@@ -40,7 +40,7 @@ type Collect = Box<dyn Fn(&mut Samples) + Send>;
 struct Collectors(Mutex<Vec<Collect>>);
 
 impl Metrics {
-    pub(crate) fn enabled() -> Self {
+    pub fn enabled() -> Self {
         let (mut registry, collectors) = (Registry::default(), Arc::<Collectors>::default());
         let instruments = Instruments::register(&mut registry);
         registry.register_collector(Box::new(Arc::clone(&collectors)));
@@ -49,30 +49,30 @@ impl Metrics {
         metrics
     }
 
-    pub(crate) const fn is_enabled(&self) -> bool {
+    pub const fn is_enabled(&self) -> bool {
         self.0.is_some()
     }
 
     /// The instruments, unless metrics are disabled.
-    pub(crate) fn instruments(&self) -> Option<&Instruments> {
+    pub fn instruments(&self) -> Option<&Instruments> {
         self.0.as_deref().map(|shared| &shared.instruments)
     }
 
     /// Calls `collect` at each scrape. It must not wait for I/O.
-    pub(crate) fn add_collector(&self, collect: impl Fn(&mut Samples) + Send + 'static) {
+    pub fn add_collector(&self, collect: impl Fn(&mut Samples) + Send + 'static) {
         if let Some(shared) = &self.0 {
             shared.collectors.0.lock().push(Box::new(collect));
         }
     }
 
     /// Drops the collectors. They own the components they read, which own the registry in turn.
-    pub(crate) fn remove_collectors(&self) {
+    pub fn remove_collectors(&self) {
         let removed = self.0.as_ref().map(|shared| std::mem::take(&mut *shared.collectors.0.lock()));
         drop(removed);
     }
 
     /// Returns all metrics in Prometheus's text format.
-    pub(crate) fn encode(&self) -> Result<String, fmt::Error> {
+    pub fn encode(&self) -> Result<String, fmt::Error> {
         let mut text = String::new();
         if let Some(shared) = &self.0 {
             prometheus_text::encode(&mut text, &shared.registry)?;

@@ -8,11 +8,11 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Samples(BTreeMap<&'static str, Family>);
+pub struct Samples(BTreeMap<&'static str, Family>);
 
 /// The samples of one metric.
 #[derive(Debug, Clone)]
-pub(crate) struct Family {
+pub struct Family {
     help: &'static str,
     is_counter: bool,
     samples: Vec<(Labels, Number)>,
@@ -27,17 +27,17 @@ enum Number {
 }
 
 impl Samples {
-    pub(crate) fn gauge(&mut self, name: &'static str, help: &'static str) -> &mut Family {
+    pub fn gauge(&mut self, name: &'static str, help: &'static str) -> &mut Family {
         self.0.entry(name).or_insert(Family { help, is_counter: false, samples: Vec::new() })
     }
 
     /// The suffix `_total` is added to `name`.
-    pub(crate) fn counter(&mut self, name: &'static str, help: &'static str) -> &mut Family {
+    pub fn counter(&mut self, name: &'static str, help: &'static str) -> &mut Family {
         self.0.entry(name).or_insert(Family { help, is_counter: true, samples: Vec::new() })
     }
 
     /// Copies the metrics of `other`, replacing those with the same names.
-    pub(crate) fn extend(&mut self, other: &Self) {
+    pub fn extend(&mut self, other: &Self) {
         self.0.extend(other.0.clone());
     }
 
@@ -61,17 +61,17 @@ impl Samples {
 
 impl Family {
     /// Adds a sample without labels.
-    pub(crate) fn set(&mut self, value: u64) {
+    pub fn set(&mut self, value: u64) {
         self.with(&[], value);
     }
 
     /// Adds a sample without labels that has a fraction.
-    pub(crate) fn set_real(&mut self, value: f64) {
+    pub fn set_real(&mut self, value: f64) {
         self.samples.push((Vec::new(), Number::Real(value)));
     }
 
     /// Adds a sample with labels.
-    pub(crate) fn with(&mut self, labels: &[(&'static str, &str)], value: u64) {
+    pub fn with(&mut self, labels: &[(&'static str, &str)], value: u64) {
         let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
         self.samples.push((labels, Number::Whole(value)));
     }

@@ -17,10 +17,10 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{Error, SimpleQueryMessage, Statement};
 
 use super::failure;
-use crate::store::driver::{Mode, Must};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::Value;
+use crate::driver::{Mode, Must};
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::Value;
 
 /// Longer statements are multi-row inserts. They are large and rarely repeat, so they are not cached.
 const MAX_CACHED_SQL_LEN: usize = 8 * 1024;

@@ -16,6 +16,7 @@ use deadpool_postgres::Connect;
 use futures::future::{BoxFuture, join, join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, oneshot};
 use tokio::task::JoinHandle;
@@ -32,10 +33,9 @@ use super::progress::Progress;
 use super::timeline::{Primary, Timeline};
 use super::url::Target;
 use super::{failure, io_task, tls};
-use crate::store::connections::Connections;
-use crate::store::driver::Mode;
-use crate::store::error::StoreError;
-use crate::sync::spawn::SpawnBoxed as _;
+use crate::connections::Connections;
+use crate::driver::Mode;
+use crate::error::StoreError;
 
 /// TCP keepalive idle time, also used as the TCP user timeout.
 const KEEPALIVE: Duration = Duration::from_secs(15);

@@ -9,7 +9,7 @@ use tokio_postgres::binary_copy::BinaryCopyInWriter;
 use tokio_postgres::types::{ToSql, Type};
 
 use super::batch::Failed;
-use crate::store::value::Value;
+use crate::value::Value;
 
 /// Inserts the rows within the connection's current transaction.
 pub(super) async fn rows_into(

@@ -5,12 +5,12 @@
 //! - The error's DETAIL field is omitted because it may contain values.
 
 use deadpool_postgres::{PoolError, TimeoutType};
+use ordain_domain::error_chain::format_chain;
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, SqlState};
 
-use crate::domain::error_chain::format_chain;
-use crate::store::driver::Mode;
-use crate::store::error::StoreError;
+use crate::driver::Mode;
+use crate::error::StoreError;
 
 const CA_AS_SERVER: &str = ": the server's certificate is that of a CA; make it again with `openssl req -x509 -addext \
     basicConstraints=critical,CA:FALSE`, or sign one with it";

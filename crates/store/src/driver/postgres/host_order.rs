@@ -10,11 +10,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use ordain_domain::rng;
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
 use tokio::time::Instant;
-
-use crate::domain::rng;
 
 /// How long a host that failed goes last in the random order.
 const AVOID_FAILED: Duration = Duration::from_secs(60);

@@ -7,6 +7,7 @@ use deadpool_postgres::{Connect, Object, Pool, PoolError, Status, TimeoutType};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
@@ -15,7 +16,6 @@ use tokio_postgres::error::{DbError, SqlState};
 use tokio_postgres::{Client, Config, Error};
 
 use super::connect::Connector;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// Enough for the periodic work of an idle process, which would otherwise connect again and again.
 const KEPT: usize = 3;

@@ -6,7 +6,7 @@
 //! - Read transactions are REPEATABLE READ and READ ONLY.
 //! - A connection is reused only after the previous transaction's ROLLBACK or COMMIT.
 //! - With a synchronous standby, a commit succeeds only once the standby has all that the transaction wrote or read.
-//! - Only a few writers wait long for a lock (`store/lock_waits.rs`).
+//! - Only a few writers wait long for a lock (`lock_waits.rs`).
 //! - Connections run on the runtime that opened the driver.
 //!
 //! Design:
@@ -42,7 +42,7 @@ mod statistics;
 mod timeline;
 mod tls;
 mod tx;
-pub(crate) mod url;
+pub mod url;
 mod value;
 mod writers;
 
@@ -62,9 +62,9 @@ use self::tx::PostgresTx;
 use self::url::Target;
 use self::writers::Writers;
 use super::{Driver, Mode, Tx};
-use crate::store::connections::Connections;
-use crate::store::error::StoreError;
-use crate::store::migrate;
+use crate::connections::Connections;
+use crate::error::StoreError;
+use crate::migrate;
 
 /// A pooled PostgreSQL driver.
 #[derive(Debug)]
@@ -106,12 +106,12 @@ impl PostgresDriver {
     }
 
     /// Validates a URL without connecting, and says what is wrong with it.
-    pub(in crate::store) fn check_url(url: &str) -> Result<(), String> {
+    pub fn check_url(url: &str) -> Result<(), String> {
         Target::parse(url).map(drop)
     }
 
     /// Returns the hosts of a URL that are neither a socket folder nor given a `hostaddr`. An invalid URL has none.
-    pub(crate) fn hosts_to_resolve(url: &str) -> Vec<String> {
+    pub fn hosts_to_resolve(url: &str) -> Vec<String> {
         let Ok(target) = Target::parse(url) else { return Vec::new() };
         let without_address = target.hosts.iter().filter(|one| one.get_hostaddrs().is_empty());
         let names = without_address.filter_map(|one| match one.get_hosts().first()? {
@@ -159,7 +159,7 @@ async fn lease(pool: &Pool) -> Result<Object, StoreError> {
 }
 
 /// Maps a PostgreSQL error raised outside a transaction.
-pub(in crate::store) fn failure(error: &tokio_postgres::Error) -> StoreError {
+pub(crate) fn failure(error: &tokio_postgres::Error) -> StoreError {
     failure::read(error, Mode::Write)
 }
 

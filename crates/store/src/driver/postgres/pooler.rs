@@ -7,7 +7,7 @@
 use tokio_postgres::{Client, Error, SimpleQueryMessage};
 
 use super::connect::Connector;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 pub(super) const ADVICE: &str = "a connection pooler in transaction mode is not supported: connect to PostgreSQL \
                                  directly, or set pool_mode = session";

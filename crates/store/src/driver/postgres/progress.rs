@@ -12,7 +12,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error};
 
 use super::timeline::value_of;
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// An SQL expression for the end of the WAL that queries can see, as a number.
 macro_rules! visible_lsn {

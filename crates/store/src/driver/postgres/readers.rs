@@ -16,8 +16,8 @@ use tokio::sync::Mutex;
 use super::connect::by_keys;
 use super::expiry::Expiry;
 use super::failure;
-use crate::store::driver::Mode;
-use crate::store::error::StoreError;
+use crate::driver::Mode;
+use crate::error::StoreError;
 
 /// One in this many pool connections is shared.
 const SHARE_RATIO: usize = 8;

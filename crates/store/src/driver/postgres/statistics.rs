@@ -10,9 +10,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use deadpool_postgres::{Object, Pool};
+use ordain_runtime::sync::spawn::spawn_boxed;
 use tokio_postgres::Error;
-
-use crate::sync::spawn::spawn_boxed;
 
 const GROWN_TABLES_SQL: &str = "SELECT c.oid::regclass::text FROM pg_class c \
                      WHERE c.relkind = 'r' AND c.relnamespace = current_schema()::regnamespace \

@@ -6,6 +6,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use ordain_runtime::tls;
+use ordain_runtime::tls::any_version::{self, verify_tls12_signature, verify_tls13_signature};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
@@ -14,9 +16,7 @@ use rustls::{DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::url::{Target, Trust};
-use crate::store::error::StoreError;
-use crate::tls;
-use crate::tls::any_version::{self, verify_tls12_signature, verify_tls13_signature};
+use crate::error::StoreError;
 
 /// Builds the TLS connector, or returns `None` if TLS is disabled.
 pub(super) fn connector(target: &Target) -> Result<Option<MakeRustlsConnect>, StoreError> {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use deadpool_postgres::{Object, Pool};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, try_join};
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_postgres::Error;
 
@@ -24,12 +25,11 @@ use super::batch::{self, Failed, StatementResult, Step};
 use super::connect::{Connector, by_keys};
 use super::readers::Readers;
 use super::{copy, progress};
-use crate::store::driver::{Dialect, Mode, Must, Tx};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::Value;
-use crate::store::vault::Vault;
-use crate::sync::spawn::SpawnBoxed as _;
+use crate::driver::{Dialect, Mode, Must, Tx};
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::Value;
+use crate::vault::Vault;
 
 /// Maximum number of deferred statements before they are flushed.
 const MAX_DEFERRED: usize = 128;

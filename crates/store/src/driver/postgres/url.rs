@@ -145,7 +145,7 @@ fn split(url: &str) -> (&str, &str) {
 }
 
 /// The file of certificates against which the server is verified. An invalid URL has none.
-pub(crate) fn ca_file(url: &str) -> Option<PathBuf> {
+pub fn ca_file(url: &str) -> Option<PathBuf> {
     // The URL may be that of another host, whose password file is not here.
     match Target::parse_with(url, |_| Ok(String::new())).ok()?.trust {
         Trust::File(file) => Some(file),
@@ -154,7 +154,7 @@ pub(crate) fn ca_file(url: &str) -> Option<PathBuf> {
 }
 
 /// Returns the URL with `file` as its only `sslrootcert`.
-pub(crate) fn with_ca_file(url: &str, file: &Path) -> String {
+pub fn with_ca_file(url: &str, file: &Path) -> String {
     let (base, query) = split(url);
     let own = format!("sslrootcert={}", percent_encode(file.as_os_str().as_bytes(), ESCAPED_IN_PATHS));
     let others = query.split('&').filter(|one| !one.is_empty() && !one.starts_with("sslrootcert="));
@@ -162,7 +162,7 @@ pub(crate) fn with_ca_file(url: &str, file: &Path) -> String {
 }
 
 /// Returns the URL with `target_session_attrs=any` as its default.
-pub(crate) fn accepting_standby(url: &str) -> String {
+pub fn accepting_standby(url: &str) -> String {
     let (base, query) = split(url);
     // Of two parameters with one name, the later one counts.
     format!("{base}?target_session_attrs=any&{query}")

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
 use uuid::Uuid;
 
-use crate::store::value::Value;
+use crate::value::Value;
 
 /// Maximum size of one value. All arguments of a statement share one message of at most 2 GiB.
 const MAX_VALUE_BYTES: usize = 1 << 28;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 /// One in this many connections is left to readers.
 const RESERVE_RATIO: usize = 4;

@@ -5,7 +5,7 @@
 use rusqlite::ffi;
 use rusqlite::{Error, ErrorCode};
 
-use crate::store::error::StoreError;
+use crate::error::StoreError;
 
 pub(super) fn read(error: &Error) -> StoreError {
     let Error::SqliteFailure(failure, message) = error else {

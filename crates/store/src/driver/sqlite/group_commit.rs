@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use crate::store::driver::Held;
+use crate::driver::Held;
 
 /// Syncs the WAL of one database file.
 #[derive(Debug)]

@@ -6,12 +6,11 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use rusqlite::InterruptHandle;
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tokio::time::timeout;
-
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// SQLite ignores an interrupt between two statements, so it is repeated.
 const REPEAT_INTERVAL: Duration = Duration::from_millis(10);

@@ -27,9 +27,9 @@ use self::group_commit::GroupCommit;
 use self::pool::{File, Pool};
 use self::tx::SqliteTx;
 use super::{Driver, Mode, Tx};
-use crate::store::connections::Connections;
-use crate::store::error::StoreError;
-use crate::store::{is_disk_full, migrate};
+use crate::connections::Connections;
+use crate::error::StoreError;
+use crate::{is_disk_full, migrate};
 
 /// A driver for one SQLite database file.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl SqliteDriver {
     }
 
     /// Opens an existing file without changing it or creating its WAL files. Writes fail.
-    pub(crate) async fn open_read_only(path: &Path) -> Result<Self, StoreError> {
+    pub async fn open_read_only(path: &Path) -> Result<Self, StoreError> {
         let pool = |mode| {
             let file = File {
                 path: path.to_owned(),
@@ -77,7 +77,7 @@ impl SqliteDriver {
     }
 
     /// With a `directory`, the database is temporary, and its commits are not synced.
-    pub(in crate::store) async fn start(
+    pub async fn start(
         path: PathBuf,
         connections: Connections,
         directory: Option<TempDir>,

@@ -24,8 +24,8 @@ use tokio::time::timeout;
 use super::connection::{CachedConnection, STATEMENT_CACHE_SIZE};
 use super::group_commit::{Commit, GroupCommit};
 use super::{folder, unavailable};
-use crate::store::driver::{Held, Mode};
-use crate::store::error::StoreError;
+use crate::driver::{Held, Mode};
+use crate::error::StoreError;
 
 /// How long a statement waits for another process's lock on the file.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -336,7 +336,7 @@ mod tests {
 
     use super::super::SqliteDriver;
     use super::*;
-    use crate::store::{Connections, Store};
+    use crate::{Connections, Store};
 
     /// Opens a database with one table, and returns it with its group commit state.
     async fn open(folder: &TempDir) -> (Store, Arc<GroupCommit>) {

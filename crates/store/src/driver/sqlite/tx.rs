@@ -22,12 +22,12 @@ use super::connection::CachedConnection;
 use super::failure;
 use super::interrupt::{self, Interrupt};
 use super::pool::{Lease, PendingSync};
-use crate::store::driver::{Dialect, Kept, Mode, Tx, already_durable};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::insert_into;
-use crate::store::value::Value;
-use crate::store::vault::Vault;
+use crate::driver::{Dialect, Kept, Mode, Tx, already_durable};
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::insert_into;
+use crate::value::Value;
+use crate::vault::Vault;
 
 /// Longer statements are multi-row inserts. They are large and rarely repeat, so they are not cached.
 const MAX_CACHED_SQL_LEN: usize = 16 * 1024;

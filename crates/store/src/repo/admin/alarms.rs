@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{NameserverId, PoolId};
-use crate::domain::pool::Nameserver;
-use crate::domain::service::problems::alarm::{Alarm, Failure};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{NameserverId, PoolId};
+use ordain_domain::pool::Nameserver;
+use ordain_domain::service::problems::alarm::{Alarm, Failure};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::args;
 
 /// How long an expired row is kept, such as that of a removed name server.
 const RETENTION: Duration = Duration::from_secs(7 * 86_400);
@@ -20,18 +21,19 @@ const RETENTION: Duration = Duration::from_secs(7 * 86_400);
 const MAX_CANDIDATES: u32 = 32;
 
 /// A name server with its pool.
-pub(crate) struct PoolServer {
-    pub(crate) pool_id: PoolId,
-    pub(crate) server: Nameserver,
+#[derive(Debug)]
+pub struct PoolServer {
+    pub pool_id: PoolId,
+    pub server: Nameserver,
 }
 
 /// The subject of a name server's alarm.
-pub(crate) fn subject(server: NameserverId) -> String {
+pub fn subject(server: NameserverId) -> String {
     server.uuid().to_string()
 }
 
 /// Records a failure, and raises the alarm once the failures have lasted for their grace.
-pub(crate) async fn fail(
+pub async fn fail(
     tx: &mut dyn Tx,
     subject: &str,
     failure: &Failure,
@@ -49,7 +51,7 @@ pub(crate) async fn fail(
 }
 
 /// Forgets a failure.
-pub(crate) async fn clear(tx: &mut dyn Tx, subject: &str) -> Result<(), StoreError> {
+pub async fn clear(tx: &mut dyn Tx, subject: &str) -> Result<(), StoreError> {
     tx.run("DELETE FROM alarms WHERE subject = $1", args![subject]).await.map(drop)
 }
 
@@ -59,19 +61,19 @@ pub(crate) async fn expire(tx: &mut dyn Tx, subject: &str, now: Timestamp) -> Re
 }
 
 /// Returns when a recorded failure began.
-pub(crate) async fn failing_since(tx: &mut dyn Tx, subject: &str) -> Result<Option<Timestamp>, StoreError> {
+pub async fn failing_since(tx: &mut dyn Tx, subject: &str) -> Result<Option<Timestamp>, StoreError> {
     let row = tx.row("SELECT since FROM alarms WHERE subject = $1", args![subject]).await?;
     row.map(|mut row| row.time("since")).transpose()
 }
 
 /// Returns when each recorded failure expires, by subject.
-pub(crate) async fn recorded(tx: &mut dyn Tx) -> Result<BTreeMap<String, Timestamp>, StoreError> {
+pub async fn recorded(tx: &mut dyn Tx) -> Result<BTreeMap<String, Timestamp>, StoreError> {
     let rows = tx.rows("SELECT subject, expires_at FROM alarms", args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.text("subject")?, row.time("expires_at")?))).collect()
 }
 
 /// Returns the alarms that are raised and have not expired, by subject.
-pub(crate) async fn raised(tx: &mut dyn Tx, now: Timestamp) -> Result<BTreeMap<String, Alarm>, StoreError> {
+pub async fn raised(tx: &mut dyn Tx, now: Timestamp) -> Result<BTreeMap<String, Alarm>, StoreError> {
     let sql = "SELECT subject, reason, since FROM alarms WHERE is_raised AND expires_at > $1";
     let read = |mut row: Row| {
         Ok((row.text("subject")?, Alarm { reason: row.text("reason")?, since: row.time("since")? }))
@@ -80,7 +82,7 @@ pub(crate) async fn raised(tx: &mut dyn Tx, now: Timestamp) -> Result<BTreeMap<S
 }
 
 /// Returns the name servers of all pools, pool by pool. It reads no secret.
-pub(crate) async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreError> {
+pub async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreError> {
     let sql = "SELECT n.id, n.pool_id, n.host, n.port, n.tsigkey_id \
                FROM pool_nameservers n JOIN pools p ON p.id = n.pool_id ORDER BY p.name, n.host, n.port";
     let read = |mut row: Row| {
@@ -92,18 +94,14 @@ pub(crate) async fn servers(tx: &mut dyn Tx) -> Result<Vec<PoolServer>, StoreErr
 }
 
 /// Returns the names of the pools whose [`sample`] is empty, so that their servers are not probed.
-pub(crate) async fn empty_pools(tx: &mut dyn Tx) -> Result<BTreeSet<String>, StoreError> {
+pub async fn empty_pools(tx: &mut dyn Tx) -> Result<BTreeSet<String>, StoreError> {
     let sql = "SELECT p.name FROM pools p WHERE NOT EXISTS \
                (SELECT 1 FROM zones z WHERE z.pool_id = p.id AND z.deleted = '0' AND z.kind <> 'CATALOG')";
     tx.rows(sql, args![]).await?.into_iter().map(|mut row| row.text("name")).collect()
 }
 
 /// Returns up to `limit` zones of a pool, ACTIVE ones first, and for each whether it is ACTIVE.
-pub(crate) async fn sample(
-    tx: &mut dyn Tx,
-    pool: PoolId,
-    limit: usize,
-) -> Result<Vec<(Name, bool)>, StoreError> {
+pub async fn sample(tx: &mut dyn Tx, pool: PoolId, limit: usize) -> Result<Vec<(Name, bool)>, StoreError> {
     let sql = format!(
         "SELECT name, status FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind <> 'CATALOG' \
          ORDER BY id LIMIT {MAX_CANDIDATES}"

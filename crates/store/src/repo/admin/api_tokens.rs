@@ -3,19 +3,20 @@
 //! Invariants: only token hashes are stored. Names are unique within a project, except those of sign-in tokens
 //! and of renewed ones, which have no `name_key`.
 
-use crate::domain::auth::api_token::{ApiToken, TokenFilter};
-use crate::domain::auth::static_token::TokenHash;
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest, Scope};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, owned};
-use crate::store::table::{self, Table, columns, statement};
-use crate::store::value::{Value, args};
+use ordain_domain::auth::api_token::{ApiToken, TokenFilter};
+use ordain_domain::auth::static_token::TokenHash;
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest, Scope};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::{List, owned};
+use crate::table::{self, Table, columns, statement};
+use crate::value::{Value, args};
 
 /// The unique constraint on project and token name.
-pub(crate) const NAME_TAKEN: &str = "api_tokens_project_id_name_key";
+pub const NAME_TAKEN: &str = "api_tokens_project_id_name_key";
 
 columns! {
     ApiToken in "api_tokens" as "t";
@@ -30,7 +31,7 @@ columns! {
 }
 
 /// Inserts a token. Violates [`NAME_TAKEN`] if the project has one whose name differs at most in case.
-pub(crate) async fn insert(
+pub async fn insert(
     tx: &mut dyn Tx,
     token: &ApiToken,
     hash: &TokenHash,
@@ -41,7 +42,7 @@ pub(crate) async fn insert(
 }
 
 /// The creator's name for those of these tokens that have one and are in `scope`.
-pub(crate) async fn creator_names(
+pub async fn creator_names(
     tx: &mut dyn Tx,
     scope: &Scope,
     ids: &[StaticTokenId],
@@ -56,7 +57,7 @@ pub(crate) async fn creator_names(
 }
 
 /// The name under which a user last signed in to a project, while that sign-in token is stored.
-pub(crate) async fn sign_in_name(
+pub async fn sign_in_name(
     tx: &mut dyn Tx,
     project: &ProjectId,
     user: &str,
@@ -66,22 +67,18 @@ pub(crate) async fn sign_in_name(
     tx.row(sql, args![project, user]).await?.map(|mut row| row.text("created_by_name")).transpose()
 }
 
-pub(crate) async fn get(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Option<ApiToken>, StoreError> {
+pub async fn get(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Option<ApiToken>, StoreError> {
     table::get(tx, id.into()).await
 }
 
 /// Finds a token by its hash, even if it has expired.
-pub(crate) async fn by_hash(tx: &mut dyn Tx, hash: &TokenHash) -> Result<Option<ApiToken>, StoreError> {
+pub async fn by_hash(tx: &mut dyn Tx, hash: &TokenHash) -> Result<Option<ApiToken>, StoreError> {
     let sql = statement!("SELECT ", ApiToken::COLUMNS, " FROM api_tokens t WHERE t.hash = $1");
     tx.row(sql, args![hash.as_str()]).await?.map(table::read).transpose()
 }
 
 /// The project's tokens of exactly this name, without its sign-in tokens.
-pub(crate) async fn named(
-    tx: &mut dyn Tx,
-    project: &ProjectId,
-    name: &str,
-) -> Result<Vec<ApiToken>, StoreError> {
+pub async fn named(tx: &mut dyn Tx, project: &ProjectId, name: &str) -> Result<Vec<ApiToken>, StoreError> {
     let sql = statement!(
         "SELECT ",
         ApiToken::COLUMNS,
@@ -91,18 +88,18 @@ pub(crate) async fn named(
 }
 
 /// Lets a new token have the same name as this one, which stays valid.
-pub(crate) async fn release_name(tx: &mut dyn Tx, id: StaticTokenId) -> Result<(), StoreError> {
+pub async fn release_name(tx: &mut dyn Tx, id: StaticTokenId) -> Result<(), StoreError> {
     tx.run("UPDATE api_tokens SET name_key = NULL WHERE id = $1", args![id]).await.map(drop)
 }
 
 /// Counts a project's tokens, without its sign-in tokens.
-pub(crate) async fn count(tx: &mut dyn Tx, project: &ProjectId) -> Result<u64, StoreError> {
+pub async fn count(tx: &mut dyn Tx, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) AS n FROM api_tokens WHERE project_id = $1 AND NOT is_sign_in";
     tx.count(sql, args![project]).await
 }
 
 /// Returns a page of the tokens in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
-pub(crate) async fn find(
+pub async fn find(
     tx: &mut dyn Tx,
     scope: &Scope,
     filter: &TokenFilter,
@@ -120,17 +117,17 @@ pub(crate) async fn find(
     .await
 }
 
-pub(crate) async fn mark_used(tx: &mut dyn Tx, id: StaticTokenId, now: Timestamp) -> Result<(), StoreError> {
+pub async fn mark_used(tx: &mut dyn Tx, id: StaticTokenId, now: Timestamp) -> Result<(), StoreError> {
     tx.run("UPDATE api_tokens SET last_used_at = $2 WHERE id = $1", args![id, now]).await.map(drop)
 }
 
 /// Deletes a token and returns whether it existed.
-pub(crate) async fn delete(tx: &mut dyn Tx, id: StaticTokenId) -> Result<bool, StoreError> {
+pub async fn delete(tx: &mut dyn Tx, id: StaticTokenId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM api_tokens WHERE id = $1", args![id]).await? > 0)
 }
 
 /// Deletes a batch of expired sign-in tokens.
-pub(crate) async fn purge_sign_ins(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
+pub async fn purge_sign_ins(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
     let sql = "DELETE FROM api_tokens WHERE id IN \
                (SELECT t.id FROM api_tokens t WHERE t.is_sign_in AND t.expires_at <= $1 LIMIT 10000)";
     tx.run(sql, args![now]).await.map(drop)

@@ -1,16 +1,17 @@
 //! Blacklist patterns that zone names must not match.
 
-use crate::domain::ids::BlacklistId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::blacklist_entry::Blacklist;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
-use crate::store::repo::list::{List, everything};
-use crate::store::row::Row;
-use crate::store::table::{self, columns};
-use crate::store::value::args;
+use ordain_domain::ids::BlacklistId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::blacklist_entry::Blacklist;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::BoundQuery;
+use crate::repo::list::{List, everything};
+use crate::row::Row;
+use crate::table::{self, columns};
+use crate::value::args;
 
 columns! {
     Blacklist in "blacklists" as "b", versioned "blacklist";

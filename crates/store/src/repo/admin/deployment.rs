@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::ids::InstanceId;
-use crate::domain::pool::definition::Definition;
-use crate::domain::service::guards::database::DatabaseState;
-use crate::domain::service::guards::identity::DatabaseIdentity;
-use crate::domain::time::Timestamp;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::admin::statuses;
-use crate::store::repo::identity::{self, Identity};
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::ids::InstanceId;
+use ordain_domain::pool::definition::Definition;
+use ordain_domain::service::guards::database::DatabaseState;
+use ordain_domain::service::guards::identity::DatabaseIdentity;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::admin::statuses;
+use crate::repo::identity::{self, Identity};
+use crate::row::Row;
+use crate::value::args;
 
 /// The definitions that are kept for each pool.
 const MAX_DEFINITIONS: i64 = 1000;
@@ -22,13 +23,13 @@ const ZONE_COUNT: &str =
     "SELECT CAST(COALESCE(SUM(n), 0) AS BIGINT) AS n FROM list_counts WHERE scope = '*' AND source = 'zones'";
 
 /// Gives the database an id, unless it has one.
-pub(crate) async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn ensure_id(tx: &mut dyn Tx) -> Result<(), StoreError> {
     let sql = "INSERT INTO deployment (id, database_id) VALUES (1, $1) ON CONFLICT (id) DO NOTHING";
     tx.run(sql, args![InstanceId::random().to_string()]).await.map(drop)
 }
 
 /// Replaces the database's id.
-pub(crate) async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> {
+pub async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> {
     let sql = "INSERT INTO deployment (id, database_id) VALUES (1, $1) \
                ON CONFLICT (id) DO UPDATE SET database_id = excluded.database_id";
     tx.run(sql, args![id]).await.map(drop)
@@ -39,7 +40,7 @@ pub(crate) async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> 
 ///
 /// A database into which a dump is being restored counts as empty. Such a restore commits table by table, and creates
 /// the foreign keys last, by their names. `zone_versions` has the last of those.
-pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
+pub async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
     let Some(mut schema) = tx.row(whole_schema(tx.dialect()), args![]).await? else {
         return Ok(DatabaseIdentity { has_zones: Some(false), ..DatabaseIdentity::default() });
     };
@@ -55,7 +56,7 @@ pub(crate) async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreE
 }
 
 /// False without Ordain's schema, and while a dump is being restored.
-pub(crate) async fn is_whole(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+pub async fn is_whole(tx: &mut dyn Tx) -> Result<bool, StoreError> {
     Ok(tx.row(whole_schema(tx.dialect()), args![]).await?.is_some())
 }
 
@@ -75,7 +76,7 @@ const fn whole_schema(dialect: Dialect) -> &'static str {
 
 /// True if a deployment has run on this database or has a pool in it. Without Ordain's schema, true if this PostgreSQL
 /// database has any table of the user's.
-pub(crate) async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, StoreError> {
+pub async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, StoreError> {
     let sql = if has_schema {
         "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1"
     } else {
@@ -86,7 +87,7 @@ pub(crate) async fn is_used(tx: &mut dyn Tx, has_schema: bool) -> Result<bool, S
 }
 
 /// Makes a copy a deployment of its own: it gets a new id, and forgets the original's masters and unsent notifications.
-pub(crate) async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
     for sql in ["DELETE FROM deployment", "DELETE FROM former_sources", "DELETE FROM outbox"] {
         tx.run(sql, args![]).await?;
     }
@@ -94,7 +95,7 @@ pub(crate) async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
 }
 
 /// Prepares a backup for the one server that will use it, whose host name may differ from that in the backup.
-pub(crate) async fn forget_hosts(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn forget_hosts(tx: &mut dyn Tx) -> Result<(), StoreError> {
     // Replaced definitions guard against the stale pool files of other hosts, and this server has no others. They would
     // keep its file from going back to an earlier definition, such as an earlier address. They stay if the definition
     // in force did not come from a configured file, because the configured one is then the stale one.
@@ -109,7 +110,7 @@ pub(crate) async fn forget_hosts(tx: &mut dyn Tx) -> Result<(), StoreError> {
 }
 
 /// Returns the database's id and the time of its latest heartbeat, if it has them.
-pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Timestamp>), StoreError> {
+pub async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Timestamp>), StoreError> {
     tx.expect_one();
     let sql = "SELECT (SELECT database_id FROM deployment WHERE id = 1) AS id, \
                (SELECT MAX(heartbeated_at) FROM service_statuses) AS at";
@@ -118,13 +119,13 @@ pub(crate) async fn beacon(tx: &mut dyn Tx) -> Result<(Option<String>, Option<Ti
 }
 
 /// Returns the number of zones in all pools, without reading them.
-pub(crate) async fn count_zones(tx: &mut dyn Tx) -> Result<u64, StoreError> {
+pub async fn count_zones(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     tx.count(ZONE_COUNT, args![]).await
 }
 
 /// Returns the database's id, whether it has zones, and its identity. This is one statement, because every host asks twice
 /// a second.
-pub(crate) async fn identify(tx: &mut dyn Tx) -> Result<(Option<String>, bool, Identity), StoreError> {
+pub async fn identify(tx: &mut dyn Tx) -> Result<(Option<String>, bool, Identity), StoreError> {
     tx.expect_one();
     let (select, args) = identity::query(tx.dialect());
     let sql =
@@ -136,7 +137,7 @@ pub(crate) async fn identify(tx: &mut dyn Tx) -> Result<(Option<String>, bool, I
 }
 
 /// Reads what identifies the database. `now` is this host's time.
-pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseState, StoreError> {
+pub async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseState, StoreError> {
     let id = tx.row("SELECT database_id FROM deployment WHERE id = 1", args![]).await?;
     let zones = count_zones(tx).await?;
     let sql = "SELECT id, heartbeated_at FROM service_statuses WHERE status <> 'STOPPED' \
@@ -157,17 +158,17 @@ pub(crate) async fn state(tx: &mut dyn Tx, now: Timestamp) -> Result<DatabaseSta
 }
 
 /// True if `ordain init` has stored its pool, and no server has run yet.
-pub(crate) async fn has_only_a_pool(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+pub async fn has_only_a_pool(tx: &mut dyn Tx) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM zones UNION ALL SELECT 1 FROM service_statuses LIMIT 1";
     Ok(ignores_pool_files(tx).await? && tx.row(sql, args![]).await?.is_none())
 }
 
 /// True if the database alone keeps the pools.
-pub(crate) async fn ignores_pool_files(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+pub async fn ignores_pool_files(tx: &mut dyn Tx) -> Result<bool, StoreError> {
     Ok(!definitions(tx, NO_FILES).await?.is_empty())
 }
 
-pub(crate) async fn ignore_pool_files(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn ignore_pool_files(tx: &mut dyn Tx) -> Result<(), StoreError> {
     put_definition(
         tx,
         NO_FILES,
@@ -177,7 +178,7 @@ pub(crate) async fn ignore_pool_files(tx: &mut dyn Tx) -> Result<(), StoreError>
 }
 
 /// Returns the definitions of a pool, the one in force first.
-pub(crate) async fn definitions(tx: &mut dyn Tx, pool: &str) -> Result<Vec<Definition>, StoreError> {
+pub async fn definitions(tx: &mut dyn Tx, pool: &str) -> Result<Vec<Definition>, StoreError> {
     let sql = "SELECT host, digest, modified_at FROM pool_definitions WHERE pool = $1 ORDER BY place DESC, host, digest";
     let read = |mut row: Row| {
         let (host, digest) = (row.text("host")?, row.text("digest")?);
@@ -187,7 +188,7 @@ pub(crate) async fn definitions(tx: &mut dyn Tx, pool: &str) -> Result<Vec<Defin
 }
 
 /// Returns the digest of the definition in force for each pool that has not changed `since` then.
-pub(crate) async fn settled_definitions(
+pub async fn settled_definitions(
     tx: &mut dyn Tx,
     since: Timestamp,
 ) -> Result<BTreeMap<String, String>, StoreError> {
@@ -199,11 +200,7 @@ pub(crate) async fn settled_definitions(
 }
 
 /// Records the definition that is now in force.
-pub(crate) async fn put_definition(
-    tx: &mut dyn Tx,
-    pool: &str,
-    applied: &Definition,
-) -> Result<(), StoreError> {
+pub async fn put_definition(tx: &mut dyn Tx, pool: &str, applied: &Definition) -> Result<(), StoreError> {
     let sql = "SELECT COALESCE(MAX(place), 0) + 1 AS n FROM pool_definitions WHERE pool = $1";
     let place = tx.count(sql, args![pool]).await?;
     let sql = "INSERT INTO pool_definitions (pool, host, digest, modified_at, place) VALUES ($1, $2, $3, $4, $5) \

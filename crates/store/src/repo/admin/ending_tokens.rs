@@ -2,23 +2,24 @@
 //!
 //! Invariant: the queries are polled, so each returns a bounded number of rows, and none reads a token's rules.
 
-use super::static_tokens::RENEWED;
-use crate::domain::auth::token_expiry::{
+use ordain_domain::auth::token_expiry::{
     EndingToken, MAX_SHORT_LIFETIME, REPORTED_AFTER, REPORTED_BEFORE, Usage,
 };
-use crate::domain::ids::ProjectId;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::time::Timestamp;
+
+use super::static_tokens::RENEWED;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::args;
 
 const MAX_TOKENS: u32 = 1000;
 const COLUMNS: &str = "t.id, t.name, t.project_id, t.created_at, t.expires_at";
 
 /// The long-lived tokens that expire around `now`, those of each kind in the order of their expiry. Sign-in tokens,
 /// tokens that were never used and renewed static tokens are left out.
-pub(crate) async fn around(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<EndingToken>, StoreError> {
+pub async fn around(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<EndingToken>, StoreError> {
     let from = now.minus(REPORTED_AFTER);
     let until = now.plus(REPORTED_BEFORE);
     let is_near = format!(

@@ -2,12 +2,13 @@
 //!
 //! Invariant: of `zones`, only the rows that are not ACTIVE are read. The total comes from `list_counts`.
 
-use crate::domain::page::Scope;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::counts::Counts;
-use crate::store::value::args;
+use ordain_domain::page::Scope;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::counts::Counts;
+use crate::value::args;
 
 /// The condition of the partial index `zones_under_way`.
 const NOT_ACTIVE: &str = "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
@@ -16,15 +17,15 @@ pub(super) const AWAITS_WORKER: &str = "propagated_generation < generation AND n
     AND NOT (kind = 'SECONDARY' AND transferred_at IS NULL AND action <> 'DELETE')";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ZoneCounts {
-    pub(crate) active: u64,
-    pub(crate) pending: u64,
-    pub(crate) error: u64,
+pub struct ZoneCounts {
+    pub active: u64,
+    pub pending: u64,
+    pub error: u64,
     /// The earliest time at which a propagation attempt is or was due.
-    pub(crate) earliest_due: Option<Timestamp>,
+    pub earliest_due: Option<Timestamp>,
 }
 
-pub(crate) async fn zones(tx: &mut dyn Tx) -> Result<ZoneCounts, StoreError> {
+pub async fn zones(tx: &mut dyn Tx) -> Result<ZoneCounts, StoreError> {
     let total = Counts::of(tx, "zones", &Scope::AllProjects).await?.total();
     let sql = format!(
         "SELECT count(*) AS n, count(CASE WHEN status = 'ERROR' THEN 1 END) AS errors, \
@@ -39,25 +40,25 @@ pub(crate) async fn zones(tx: &mut dyn Tx) -> Result<ZoneCounts, StoreError> {
 }
 
 /// Counts the notifications that wait for the broker. The outbox is bounded.
-pub(crate) async fn notifications(tx: &mut dyn Tx) -> Result<u64, StoreError> {
+pub async fn notifications(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     tx.count("SELECT count(*) AS n FROM outbox", args![]).await
 }
 
 /// When the first signature of any zone expires.
-pub(crate) async fn earliest_expiry(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+pub async fn earliest_expiry(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
     let sql = "SELECT expires_at FROM dnssec_zones WHERE expires_at IS NOT NULL ORDER BY expires_at LIMIT 1";
     tx.row(sql, args![]).await?.map(|mut row| row.time("expires_at")).transpose()
 }
 
 /// When the newest signature of any zone was made.
-pub(crate) async fn latest_signing(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+pub async fn latest_signing(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
     let sql =
         "SELECT signed_at FROM dnssec_zones WHERE signed_at IS NOT NULL ORDER BY signed_at DESC LIMIT 1";
     tx.row(sql, args![]).await?.map(|mut row| row.time("signed_at")).transpose()
 }
 
 /// Counts the instances of each service that are UP, including services that have none left.
-pub(crate) async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, StoreError> {
+pub async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, StoreError> {
     let sql = "SELECT service_name, count(CASE WHEN status = 'UP' THEN 1 END) AS n FROM service_statuses \
                GROUP BY service_name ORDER BY service_name";
     let rows = tx.rows(sql, args![]).await?;
@@ -67,8 +68,8 @@ pub(crate) async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::suite::fixtures::{at, zone};
-    use crate::store::{Store, repo};
+    use crate::fixtures::{at, zone};
+    use crate::{Store, repo};
 
     #[tokio::test]
     async fn active_zones_come_from_the_counters() {

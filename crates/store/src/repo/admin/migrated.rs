@@ -2,44 +2,42 @@
 //!
 //! Invariant: the caller makes all that write in one transaction, while no service uses the database.
 
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::versions::without_ixfr;
-use crate::store::value::args;
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::versions::without_ixfr;
+use crate::value::args;
 
 /// The tables that a migration replaces. Their dependent rows are deleted with them.
 const REPLACED: [&str; 7] = ["zones", "pools", "tsig_keys", "tlds", "blacklists", "quotas", "tasks"];
 
 /// Counts the services that have sent a heartbeat since `since` and have not stopped.
-pub(crate) async fn running_services(tx: &mut dyn Tx, since: Timestamp) -> Result<u64, StoreError> {
+pub async fn running_services(tx: &mut dyn Tx, since: Timestamp) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) AS n FROM service_statuses WHERE status IN ('UP', 'WARNING') AND heartbeated_at >= $1";
     tx.count(sql, args![since]).await
 }
 
 /// Returns the id and name of each primary and secondary zone.
-pub(crate) async fn zone_names(tx: &mut dyn Tx) -> Result<Vec<(ZoneId, String)>, StoreError> {
+pub async fn zone_names(tx: &mut dyn Tx) -> Result<Vec<(ZoneId, String)>, StoreError> {
     let sql = "SELECT id, name FROM zones WHERE deleted = '0' AND kind <> 'CATALOG' ORDER BY name";
     let rows = tx.rows(sql, args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.id("id")?, row.text("name")?))).collect()
 }
 
 /// Returns the name of a zone that Ordain has changed or deleted since it was written in `generation`.
-pub(crate) async fn changed_zone(
-    tx: &mut dyn Tx,
-    generation: Generation,
-) -> Result<Option<String>, StoreError> {
+pub async fn changed_zone(tx: &mut dyn Tx, generation: Generation) -> Result<Option<String>, StoreError> {
     let sql = "SELECT name FROM zones WHERE generation > $1 AND (kind = 'PRIMARY' OR deleted <> '0') LIMIT 1";
     tx.row(sql, args![generation]).await?.map(|mut row| row.text("name")).transpose()
 }
 
 /// Returns the tables that [`clear`] would delete rows from, with their numbers of rows.
-pub(crate) async fn replaced_rows(tx: &mut dyn Tx) -> Result<Vec<(&'static str, u64)>, StoreError> {
+pub async fn replaced_rows(tx: &mut dyn Tx) -> Result<Vec<(&'static str, u64)>, StoreError> {
     let mut found = Vec::new();
     for table in REPLACED {
         found.push((table, tx.count(format!("SELECT count(*) AS n FROM {table}"), args![]).await?));
@@ -49,7 +47,7 @@ pub(crate) async fn replaced_rows(tx: &mut dyn Tx) -> Result<Vec<(&'static str, 
 }
 
 /// Deletes everything that a migration writes.
-pub(crate) async fn clear(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn clear(tx: &mut dyn Tx) -> Result<(), StoreError> {
     for table in REPLACED.into_iter().chain(["tombstones"]) {
         tx.run(format!("DELETE FROM {table}"), args![]).await?;
     }
@@ -57,13 +55,13 @@ pub(crate) async fn clear(tx: &mut dyn Tx) -> Result<(), StoreError> {
 }
 
 /// Deletes a zone with its recordsets, and leaves no tombstone.
-pub(crate) async fn erase_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+pub async fn erase_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     tx.run("DELETE FROM zones WHERE id = $1", args![zone]).await?;
     tx.run("DELETE FROM tombstones WHERE id = $1", args![zone]).await.map(drop)
 }
 
 /// Sets the columns of a pool that a pool file cannot express.
-pub(crate) async fn set_pool_history(
+pub async fn set_pool_history(
     tx: &mut dyn Tx,
     pool: PoolId,
     project: Option<&str>,
@@ -76,14 +74,14 @@ pub(crate) async fn set_pool_history(
 }
 
 /// Sets the column that inserting a key leaves NULL.
-pub(crate) async fn set_key_updated_at(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
+pub async fn set_key_updated_at(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
     tx.run("UPDATE tsig_keys SET updated_at = $2 WHERE id = $1", args![key.id, key.updated_at])
         .await
         .map(drop)
 }
 
 /// Saves the columns of a zone that depend on its recordsets, for a zone that had to be inserted before them.
-pub(crate) async fn complete_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+pub async fn complete_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
     let sql = "UPDATE zones SET serial = $2, action = $3, status = $4, propagated_generation = $5, \
                recordset_count = $6, record_count = $7, refresh = $8, retry = $9, expire = $10, minimum = $11 \
                WHERE id = $1";
@@ -105,18 +103,14 @@ pub(crate) async fn complete_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<(), St
 }
 
 /// Records each zone's serial as a version that is no IXFR base, because a name server's copy came from Designate.
-pub(crate) async fn record_versions(
-    tx: &mut dyn Tx,
-    zones: &[&Zone],
-    now: Timestamp,
-) -> Result<(), StoreError> {
+pub async fn record_versions(tx: &mut dyn Tx, zones: &[&Zone], now: Timestamp) -> Result<(), StoreError> {
     let row = |zone: &&Zone| args![zone.id, zone.serial, without_ixfr(zone.progress.generation), now];
     let columns = &["zone_id", "serial", "generation", "published_at"];
     tx.insert_all("zone_versions", columns, zones.iter().map(row).collect()).await
 }
 
 /// Makes a refresh of a secondary zone due. Its expire timer starts now.
-pub(crate) async fn schedule_refresh(
+pub async fn schedule_refresh(
     tx: &mut dyn Tx,
     zone: ZoneId,
     forced: bool,
@@ -128,14 +122,14 @@ pub(crate) async fn schedule_refresh(
 }
 
 /// Records that all zones so far came from Designate.
-pub(crate) async fn record_end(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn record_end(tx: &mut dyn Tx) -> Result<(), StoreError> {
     super::deployment::ensure_id(tx).await?;
     // Designate's own times, because the clock of this host may be ahead.
     tx.run("UPDATE deployment SET migrated_at = (SELECT MAX(created_at) FROM zones)", args![]).await.map(drop)
 }
 
 /// Returns true if the zone came from Designate.
-pub(crate) async fn has_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
+pub async fn has_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM zones z, deployment d WHERE z.id = $1 AND z.created_at <= d.migrated_at";
     Ok(tx.row(sql, args![zone]).await?.is_some())
 }

@@ -4,15 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::service::problems::servers::Failing;
-use crate::domain::service::statistics::activity::STEP_MICROS;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{NAME_CONFLICT, Problem, Source};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::ids::{NameserverId, ZoneId};
+use ordain_domain::service::problems::servers::Failing;
+use ordain_domain::service::statistics::activity::STEP_MICROS;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{NAME_CONFLICT, Problem, Source};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::args;
 
 const MAX_CHANGES: u64 = 100_000;
 const MAX_CONFIRMATIONS: u64 = 5000;
@@ -24,19 +25,20 @@ const HAS_NO_CONFLICT: &str =
     "NOT EXISTS (SELECT 1 FROM zone_problems o WHERE o.zone_id = z.id AND o.summary = $1)";
 
 /// The zones whose serial a name server has not confirmed.
-pub(crate) struct Backlog {
-    pub(crate) nameserver: NameserverId,
+#[derive(Debug)]
+pub struct Backlog {
+    pub nameserver: NameserverId,
     /// With what these zones have a problem, if they have one.
-    pub(crate) source: Option<Source>,
-    pub(crate) zones: u64,
+    pub source: Option<Source>,
+    pub zones: u64,
     /// When the oldest missing serial was published. A server without any serial may have joined the pool after that,
     /// so its backlog dates from the pool's last change at the earliest.
-    pub(crate) since: Timestamp,
+    pub since: Timestamp,
 }
 
 /// Returns the name servers that lag. With a threshold below 100 %, an ACTIVE zone can be missing on a server; it then
 /// has a problem. Serials are compared as in RFC 1982.
-pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError> {
+pub async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError> {
     let sql = format!(
         "SELECT s.nameserver_id, p.source, count(*) AS zones, MIN(COALESCE(\
                  (SELECT MIN(v.published_at) FROM zone_versions v WHERE v.zone_id = z.id AND v.serial > s.serial), \
@@ -64,7 +66,7 @@ pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError
 }
 
 /// Returns each source that has a problem with any zone. A zone whose name is taken on a server does not count.
-pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError> {
+pub async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError> {
     let sql = format!(
         "SELECT source, summary, detail, since, name, status, zones FROM (\
            SELECT p.source, p.summary, p.detail, p.since, z.name, z.status, \
@@ -91,7 +93,7 @@ pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError>
 }
 
 /// Returns the number of zones in ERROR, and the first `limit` of them by name.
-pub(crate) async fn zones_in_error(tx: &mut dyn Tx, limit: u64) -> Result<(u64, Vec<ZoneId>), StoreError> {
+pub async fn zones_in_error(tx: &mut dyn Tx, limit: u64) -> Result<(u64, Vec<ZoneId>), StoreError> {
     let count = tx.count(format!("SELECT count(*) AS n {IN_ERROR}"), Vec::new()).await?;
     // Sorting by an expression keeps the planner from walking the index of all names.
     let rows =
@@ -100,10 +102,7 @@ pub(crate) async fn zones_in_error(tx: &mut dyn Tx, limit: u64) -> Result<(u64, 
 }
 
 /// Counts changed recordsets by the number of their step after `start`. Also returns whether older ones were left out.
-pub(crate) async fn changes(
-    tx: &mut dyn Tx,
-    start: Timestamp,
-) -> Result<(BTreeMap<i64, u64>, bool), StoreError> {
+pub async fn changes(tx: &mut dyn Tx, start: Timestamp) -> Result<(BTreeMap<i64, u64>, bool), StoreError> {
     let sql = format!(
         "SELECT step, count(*) AS n FROM (SELECT (at - $1) / {STEP_MICROS} AS step FROM zone_journal \
          WHERE at >= $1 AND kind NOT IN ('SOA', 'TYPE0') ORDER BY at DESC LIMIT {MAX_CHANGES}) newest GROUP BY step"
@@ -117,7 +116,7 @@ pub(crate) async fn changes(
 }
 
 /// Returns when the serials of ACTIVE zones that were published after `start` were published and confirmed.
-pub(crate) async fn confirmations(
+pub async fn confirmations(
     tx: &mut dyn Tx,
     start: Timestamp,
 ) -> Result<Vec<(Timestamp, Timestamp)>, StoreError> {
@@ -138,14 +137,15 @@ pub(crate) async fn confirmations(
 
 #[cfg(test)]
 mod tests {
+    use ordain_domain::dns::serial::Serial;
+    use ordain_domain::pool::threshold::Answer;
+    use ordain_domain::zone::Zone;
+
     use super::*;
-    use crate::domain::dns::serial::Serial;
-    use crate::domain::pool::threshold::Answer;
-    use crate::domain::zone::Zone;
-    use crate::store::Store;
-    use crate::store::repo::nameserver_states::{self, NameserverState};
-    use crate::store::repo::{pools, zones};
-    use crate::store::suite::fixtures::{at, pool, zone};
+    use crate::Store;
+    use crate::fixtures::{at, pool, zone};
+    use crate::repo::nameserver_states::{self, NameserverState};
+    use crate::repo::{pools, zones};
 
     #[tokio::test]
     async fn server_that_has_just_joined_is_behind_only_since_then() {

@@ -3,11 +3,12 @@
 //! Invariants: a quota without an override uses the current default, as do all quotas if per-project quotas are
 //! disabled.
 
-use crate::domain::ids::ProjectId;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// Returns the defaults with the project's overrides applied.
 pub async fn effective(

@@ -2,12 +2,13 @@
 //!
 //! Invariants: deleted zones are not counted.
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
-use crate::domain::page::Scope;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::Query;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::page::Scope;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::Query;
 
 /// Counts the zones in `scope`.
 pub async fn zones(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> {

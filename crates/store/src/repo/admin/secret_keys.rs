@@ -10,17 +10,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::suggestion::suggest;
 use thiserror::Error;
 
 use super::stored_secrets::{self, Filter, Kind, Stored};
-use crate::domain::service::problems::check::Check;
-use crate::domain::service::problems::finding::Finding;
-use crate::domain::suggestion::suggest;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::zones::lock_secret_keys;
-use crate::store::value::args;
-use crate::store::vault::Vault;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::zones::lock_secret_keys;
+use crate::value::args;
+use crate::vault::Vault;
 
 const CHECK_TEXT: &str = "ordain";
 
@@ -29,7 +29,7 @@ pub(crate) type Recorded = BTreeMap<String, Option<String>>;
 
 /// What a process does with secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     /// Reads and writes all kinds, as central and the commands do.
     Writer,
     /// Reads TSIG and update keys.
@@ -45,7 +45,7 @@ impl Role {
 /// Why a process must not work with its keys.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{}", self.finding())]
-pub(crate) enum Disagreement {
+pub enum Disagreement {
     WrongKey(String),
     OpensNothing(String),
     Missing { name: String, count: usize },
@@ -53,7 +53,7 @@ pub(crate) enum Disagreement {
 }
 
 impl Disagreement {
-    pub(crate) fn finding(&self) -> Finding {
+    pub fn finding(&self) -> Finding {
         let (problem, fix) = match self {
             Self::WrongKey(name) => (
                 format!(
@@ -94,8 +94,8 @@ impl Disagreement {
 
 /// The result of [`compare`].
 #[derive(Debug, Default)]
-pub(crate) struct Comparison {
-    pub(crate) disagreements: Vec<Disagreement>,
+pub struct Comparison {
+    pub disagreements: Vec<Disagreement>,
     /// The names of the process's keys that have no check value yet.
     pub(crate) unrecorded: Vec<String>,
 }
@@ -104,17 +104,13 @@ fn context(name: &str) -> String {
     format!("secret_keys.check_value.{name}")
 }
 
-pub(crate) async fn recorded(tx: &mut dyn Tx) -> Result<Recorded, StoreError> {
+pub async fn recorded(tx: &mut dyn Tx) -> Result<Recorded, StoreError> {
     let rows = tx.rows("SELECT name, check_value FROM secret_keys", args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.text("name")?, row.text_opt("check_value")?))).collect()
 }
 
 /// Compares the transaction's keys with the check values and the secrets.
-pub(crate) async fn compare(
-    tx: &mut dyn Tx,
-    recorded: &Recorded,
-    role: Role,
-) -> Result<Comparison, StoreError> {
+pub async fn compare(tx: &mut dyn Tx, recorded: &Recorded, role: Role) -> Result<Comparison, StoreError> {
     let (vault, mut found) = (tx.vault().clone(), Comparison::default());
     for key in vault.keys() {
         let name = key.name();
@@ -198,7 +194,7 @@ pub(crate) async fn register(
 }
 
 /// Like [`register`], but fails on any disagreement. Precedes every write of a secret.
-pub(crate) async fn expect_agreement(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn expect_agreement(tx: &mut dyn Tx) -> Result<(), StoreError> {
     let Some(disagreement) = register(tx, |_| true).await? else { return Ok(()) };
     Err(StoreError::Unavailable {
         reason: format!("this process must not store secrets, because {disagreement}"),

@@ -6,18 +6,19 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::ids::TargetId;
+
 use super::secret_keys::{self, Disagreement};
 use super::stored_secrets::{self, Filter, Kind, Stored, is_secret};
-use crate::domain::ids::TargetId;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::vault::{self, Vault};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::vault::{self, Vault};
 
 /// The driver options of a pool target.
 pub(crate) type Options = BTreeMap<String, String>;
 
 /// Returns the value to store for a secret. `stored` is the value that it replaces. Needs a write transaction.
-pub(crate) async fn seal(
+pub async fn seal(
     tx: &mut dyn Tx,
     context: &str,
     secret: &str,
@@ -63,7 +64,6 @@ pub(crate) fn readable(vault: &Vault, target: TargetId, mut options: Options) ->
 
 /// What [`seal_readable`] did.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SealReport {
     /// The number of secrets that it encrypted.
     pub sealed: u64,
@@ -109,7 +109,6 @@ pub async fn seal_readable(tx: &mut dyn Tx) -> Result<SealReport, StoreError> {
 
 /// The outcome of [`forget_key`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Forgetting {
     /// The key is forgotten. This many secrets are still encrypted with it.
     Done(usize),

@@ -2,13 +2,14 @@
 //!
 //! Invariants: only token hashes are stored. Names are unique, so a renewed token gets a suffix.
 
-use crate::domain::auth::static_token::{StaticToken, TokenHash};
-use crate::domain::auth::token_expiry::is_renewable;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::table::{self, Table, columns};
-use crate::store::value::args;
+use ordain_domain::auth::static_token::{StaticToken, TokenHash};
+use ordain_domain::auth::token_expiry::is_renewable;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::table::{self, Table, columns};
+use crate::value::args;
 
 /// The unique constraint on the token name.
 pub const NAME_TAKEN: &str = "static_tokens_name";
@@ -64,10 +65,7 @@ pub async fn by_hash(
 }
 
 /// Finds a token by its hash, even if it has expired.
-pub(crate) async fn any_by_hash(
-    tx: &mut dyn Tx,
-    hash: &TokenHash,
-) -> Result<Option<StaticToken>, StoreError> {
+pub async fn any_by_hash(tx: &mut dyn Tx, hash: &TokenHash) -> Result<Option<StaticToken>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM static_tokens t WHERE hash = $1");
     tx.row(sql, args![hash.as_str()]).await?.map(table::read).transpose()
 }

@@ -4,16 +4,17 @@
 
 use std::time::Duration;
 
-use crate::domain::ids::{InstanceId, ServiceStatusId};
-use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::guards::open_apis;
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::time::Timestamp;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, everything};
-use crate::store::table::{self, Table, columns, statement};
-use crate::store::value::args;
+use ordain_domain::ids::{InstanceId, ServiceStatusId};
+use ordain_domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::guards::open_apis;
+use ordain_domain::service::instances::status::{Health, ServiceStatus};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::list::{List, everything};
+use crate::table::{self, Table, columns, statement};
+use crate::value::args;
 
 columns! {
     ServiceStatus in "service_statuses" as "s";
@@ -33,13 +34,13 @@ pub async fn now(tx: &mut dyn Tx, own: Timestamp) -> Result<Timestamp, StoreErro
 }
 
 /// Returns the time of the latest heartbeat of any instance.
-pub(crate) async fn last_heartbeat(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+pub async fn last_heartbeat(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
     let row = tx.row("SELECT MAX(heartbeated_at) AS at FROM service_statuses", args![]).await?;
     row.map_or(Ok(None), |mut row| row.time_opt("at"))
 }
 
 /// Returns the time since the latest heartbeat, or zero if there is none. `own` is this host's time.
-pub(crate) async fn time_unused(tx: &mut dyn Tx, own: Timestamp) -> Result<Duration, StoreError> {
+pub async fn time_unused(tx: &mut dyn Tx, own: Timestamp) -> Result<Duration, StoreError> {
     let now = now(tx, own).await?;
     Ok(last_heartbeat(tx).await?.map_or(Duration::ZERO, |at| now.since(at)))
 }
@@ -53,13 +54,13 @@ pub(crate) async fn running(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, Store
 }
 
 /// Returns all instances, whatever their status.
-pub(crate) async fn all(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
+pub async fn all(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM service_statuses s");
     tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
 }
 
 /// Returns the instances of one service, whatever their status.
-pub(crate) async fn of_service(tx: &mut dyn Tx, service: &str) -> Result<Vec<ServiceStatus>, StoreError> {
+pub async fn of_service(tx: &mut dyn Tx, service: &str) -> Result<Vec<ServiceStatus>, StoreError> {
     tx.expect_one();
     let sql = format!("SELECT {COLUMNS} FROM service_statuses s WHERE s.service_name = $1");
     tx.rows(sql, args![service]).await?.into_iter().map(table::read).collect()
@@ -78,7 +79,7 @@ pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), St
 
 /// Dates back the heartbeats that a clock has written while it was over a minute ahead. Such a heartbeat would stay the
 /// latest, so the deployment would seem to have stopped.
-pub(crate) async fn date_back(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
+pub async fn date_back(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE service_statuses SET heartbeated_at = $1 WHERE heartbeated_at > $2";
     tx.defer(sql, args![now, now.plus(Duration::from_secs(60))]).await
 }
@@ -137,7 +138,7 @@ pub async fn mark_lost(
 }
 
 /// Marks the instances on other hosts as STOPPED. Without their capabilities, they are not expected back.
-pub(crate) async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), StoreError> {
+pub async fn stop_other_hosts(tx: &mut dyn Tx, host: &str) -> Result<(), StoreError> {
     let sql = "UPDATE service_statuses SET status = 'STOPPED', capabilities = '{}' WHERE hostname <> $1";
     tx.run(sql, args![host]).await.map(drop)
 }
@@ -151,7 +152,7 @@ pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, Stor
 }
 
 /// Returns all instances except those that keep an api without a strategy closed, which no clean-up may delete.
-pub(crate) async fn removable(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
+pub async fn removable(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, StoreError> {
     let mut rows = all(tx).await?;
     let kept = open_apis::rows_to_keep(&rows);
     rows.retain(|row| !kept.contains(&row.id));
@@ -159,7 +160,7 @@ pub(crate) async fn removable(tx: &mut dyn Tx) -> Result<Vec<ServiceStatus>, Sto
 }
 
 /// Like [`remove_gone`], for only these rows.
-pub(crate) async fn remove_gone_of(
+pub async fn remove_gone_of(
     tx: &mut dyn Tx,
     rows: &[ServiceStatus],
     before: Timestamp,

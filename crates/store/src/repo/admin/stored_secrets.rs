@@ -12,17 +12,17 @@ use std::fmt;
 use serde_json::{Map, Value};
 use uuid::Uuid;
 
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::value::{args, json};
-use crate::store::vault::{self, Vault};
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::value::{args, json};
+use crate::vault::{self, Vault};
 
 /// The field of an import job's input that holds its DNSSEC keys.
 const JOB_FIELD: &str = "signing";
 
 /// What a secret is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     TsigKey,
     UpdateKey,
     DnssecKey,
@@ -34,7 +34,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// The encryption context of the secret in the row with this id.
-    pub(crate) fn context(&self, id: impl fmt::Display) -> String {
+    pub fn context(&self, id: impl fmt::Display) -> String {
         match self {
             Self::TsigKey => format!("tsig_keys.secret.{id}"),
             Self::UpdateKey => format!("update_keys.secret.{id}"),
@@ -52,13 +52,13 @@ pub(super) fn is_secret(option: &str) -> bool {
 
 /// A secret as it is stored. It displays as what it is for, without its value.
 pub(crate) struct Stored {
-    pub(crate) kind: Kind,
+    pub kind: Kind,
     id: Uuid,
     /// The name of its zone, pool or TSIG key.
     owner: String,
     /// True if its zone is deleted, so that only an undelete would need it.
-    pub(crate) is_deleted: bool,
-    pub(crate) value: String,
+    pub is_deleted: bool,
+    pub value: String,
 }
 
 impl Stored {

@@ -4,18 +4,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::TldId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::tld::Tld;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, everything};
-use crate::store::repo::{BoundQuery, QueryResults};
-use crate::store::sql::Query;
-use crate::store::table::{self, columns};
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::TldId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::tld::Tld;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::{List, everything};
+use crate::repo::{BoundQuery, QueryResults};
+use crate::sql::Query;
+use crate::table::{self, columns};
+use crate::value::{Value, args};
 
 columns! {
     Tld in "tlds" as "t", versioned "tld";

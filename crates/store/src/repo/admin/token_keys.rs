@@ -11,23 +11,23 @@
 
 use std::collections::HashSet;
 
+use ordain_domain::auth::api_token::{ApiToken, USER_PREFIX};
+use ordain_domain::auth::made_key::{KeyFate, KeyKind, MadeKey};
+use ordain_domain::auth::static_token::StaticToken;
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::ids::{PoolId, ProjectId, StaticTokenId, TsigKeyId, UpdateKeyId};
+use ordain_domain::pool::Target;
+use ordain_domain::zone::update::key::UpdateKey;
 use uuid::Uuid;
 
 use super::static_tokens::{self, RENEWED};
 use super::tsig_keys;
-use crate::domain::auth::api_token::{ApiToken, USER_PREFIX};
-use crate::domain::auth::made_key::{KeyFate, KeyKind, MadeKey};
-use crate::domain::auth::static_token::StaticToken;
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::ids::{PoolId, ProjectId, StaticTokenId, TsigKeyId, UpdateKeyId};
-use crate::domain::pool::Target;
-use crate::domain::zone::update::key::UpdateKey;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::zones::{deleted, update_keys};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::zones::{deleted, update_keys};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// The columns of a key `k` and its zone `z` that [`read`] needs.
 const COLUMNS: &str = "k.id, k.name, z.id AS zone_id, z.name AS zone_name, z.project_id, \
@@ -35,14 +35,14 @@ const COLUMNS: &str = "k.id, k.name, z.id AS zone_id, z.name AS zone_name, z.pro
 
 /// A token whose keys are looked for.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Maker<'a> {
+pub enum Maker<'a> {
     Api(&'a ApiToken),
     Static(&'a StaticToken),
 }
 
 /// A value of the column `made_with`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct MadeWith(String);
+pub struct MadeWith(String);
 
 impl MadeWith {
     fn api(id: StaticTokenId) -> Self {
@@ -60,7 +60,7 @@ impl MadeWith {
 }
 
 /// Locks a token until the transaction ends. Returns `None` if it has been revoked.
-pub(crate) async fn lock_token(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Option<MadeWith>, StoreError> {
+pub async fn lock_token(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Option<MadeWith>, StoreError> {
     // The locking clause names the alias z.
     let lock = tx.dialect().for_update();
     if tx.row(format!("SELECT id FROM api_tokens z WHERE id = $1{lock}"), args![id]).await?.is_some() {
@@ -70,7 +70,7 @@ pub(crate) async fn lock_token(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Opt
     row.map(|mut row| Ok(MadeWith::static_token(&row.text("name")?))).transpose()
 }
 
-pub(crate) async fn record_update_key(
+pub async fn record_update_key(
     tx: &mut dyn Tx,
     key: UpdateKeyId,
     token: Option<&MadeWith>,
@@ -79,7 +79,7 @@ pub(crate) async fn record_update_key(
     tx.run("UPDATE update_keys SET made_with = $2 WHERE id = $1", args![key, token]).await.map(drop)
 }
 
-pub(crate) async fn record_tsig_key(
+pub async fn record_tsig_key(
     tx: &mut dyn Tx,
     key: TsigKeyId,
     user: Option<&str>,
@@ -95,8 +95,8 @@ pub struct EndedKeys {
     /// The keys that were deleted, and those that stay because they are in use.
     pub keys: Vec<MadeKey>,
     /// The deleted keys of each kind, for notifications.
-    pub(crate) update_keys: Vec<UpdateKey>,
-    pub(crate) tsig_keys: Vec<TsigKey>,
+    pub update_keys: Vec<UpdateKey>,
+    pub tsig_keys: Vec<TsigKey>,
 }
 
 /// Revokes the named static token, with the one that it has renewed. Returns `None` if neither exists.
@@ -117,7 +117,7 @@ pub async fn revoke_static(
 }
 
 /// Applies `fate` to the keys of a token whose row this transaction has deleted.
-pub(crate) async fn settle(
+pub async fn settle(
     tx: &mut dyn Tx,
     maker: Maker<'_>,
     fate: KeyFate<'_>,
@@ -164,7 +164,7 @@ async fn pass_on(tx: &mut dyn Tx, maker: Maker<'_>, heir: &MadeWith) -> Result<(
 
 /// Returns the keys of a token in all projects and in deleted zones, with the copies of its update keys. The update keys
 /// come first, in the order of their zones' ids.
-pub(crate) async fn find(
+pub async fn find(
     tx: &mut dyn Tx,
     maker: Maker<'_>,
     default_pool: PoolId,
@@ -201,7 +201,7 @@ pub(crate) async fn find(
 /// Only their own configuration says with which of the pool's keys such servers sign.
 async fn has_transferring_targets(tx: &mut dyn Tx, pool: Option<PoolId>) -> Result<bool, StoreError> {
     let Some(pool) = pool else { return Ok(false) };
-    let pool = crate::store::repo::pools::get(tx, pool).await?;
+    let pool = crate::repo::pools::get(tx, pool).await?;
     Ok(pool.is_some_and(|pool| pool.targets.iter().any(Target::is_transferring)))
 }
 

@@ -4,22 +4,23 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dnssec::RRSIG;
+use ordain_domain::dnssec::served::Discrepancy;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{NAME_CONFLICT, Source};
+
 use super::gauges::AWAITS_WORKER;
 use super::overview::IN_ERROR;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::RRSIG;
-use crate::domain::dnssec::served::Discrepancy;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{NAME_CONFLICT, Source};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::aliases::{FAILING, LIVE};
-use crate::store::repo::dnssec::State;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{args, json};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::aliases::{FAILING, LIVE};
+use crate::repo::dnssec::State;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{args, json};
 
 /// The refreshes of a secondary zone that must fail in a row.
 const MAX_FAILURES: u32 = 3;
@@ -28,9 +29,10 @@ const SECONDARY: &str = "zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone
                          AND z.kind || '' = 'SECONDARY' AND z.action <> 'DELETE'";
 
 /// How many zones or aliases have some trouble, and one of them as an example.
-pub(crate) struct Affected<T> {
-    pub(crate) count: u64,
-    pub(crate) first: T,
+#[derive(Debug)]
+pub struct Affected<T> {
+    pub count: u64,
+    pub first: T,
 }
 
 fn affected_zones(mut row: Row) -> Result<Affected<ZoneId>, StoreError> {
@@ -39,7 +41,7 @@ fn affected_zones(mut row: Row) -> Result<Affected<ZoneId>, StoreError> {
 
 /// The secondary zones that have missed three refreshes, or have failed for a quarter of their expiry time. The time
 /// counts beside the attempts, because each NOTIFY resets those.
-pub(crate) async fn stale_secondaries(
+pub async fn stale_secondaries(
     tx: &mut dyn Tx,
     now: Timestamp,
 ) -> Result<Option<Affected<ZoneId>>, StoreError> {
@@ -53,7 +55,7 @@ pub(crate) async fn stale_secondaries(
 }
 
 /// Returns up to `limit` served secondary zones by id, each with the RRSIG records at its apex.
-pub(crate) async fn apex_signatures(
+pub async fn apex_signatures(
     tx: &mut dyn Tx,
     after: ZoneId,
     limit: u32,
@@ -68,7 +70,7 @@ pub(crate) async fn apex_signatures(
 }
 
 /// The zones in ERROR, without those that have lost their keys or have a problem with one of the `reported` sources.
-pub(crate) async fn other_errors(
+pub async fn other_errors(
     tx: &mut dyn Tx,
     reported: &[Source],
 ) -> Result<Option<Affected<ZoneId>>, StoreError> {
@@ -88,9 +90,7 @@ pub(crate) async fn other_errors(
 }
 
 /// The aliases that have no addresses or whose lookups keep failing, with the name and the error of one.
-pub(crate) async fn failing_aliases(
-    tx: &mut dyn Tx,
-) -> Result<Option<Affected<(String, String)>>, StoreError> {
+pub async fn failing_aliases(tx: &mut dyn Tx) -> Result<Option<Affected<(String, String)>>, StoreError> {
     let sql = format!(
         "SELECT a.name_key, a.error, count(*) OVER () AS n FROM {LIVE} AND {FAILING} \
          ORDER BY a.name_key || '' LIMIT 1"
@@ -102,10 +102,7 @@ pub(crate) async fn failing_aliases(
 }
 
 /// Names the kinds of periodic work of which some was due `before` and has not begun.
-pub(crate) async fn overdue_work(
-    tx: &mut dyn Tx,
-    before: Timestamp,
-) -> Result<Vec<&'static str>, StoreError> {
+pub async fn overdue_work(tx: &mut dyn Tx, before: Timestamp) -> Result<Vec<&'static str>, StoreError> {
     let mut found = Vec::new();
     for (work, rows) in [
         (
@@ -125,7 +122,7 @@ pub(crate) async fn overdue_work(
 
 /// Some of the signed zones that may fail validation: their signatures expire before `expires_before` or were made
 /// after `signed_after`, or a check of their name servers has found a fault. Such a check is due again soon.
-pub(crate) async fn doubtful_signatures(
+pub async fn doubtful_signatures(
     tx: &mut dyn Tx,
     now: Timestamp,
     expires_before: Timestamp,
@@ -153,7 +150,7 @@ pub(crate) async fn doubtful_signatures(
 }
 
 /// A zone that keeps a key because of its parent, with the reason.
-pub(crate) async fn postponed_key_removal(
+pub async fn postponed_key_removal(
     tx: &mut dyn Tx,
     now: Timestamp,
 ) -> Result<Option<(Name, String)>, StoreError> {
@@ -167,7 +164,7 @@ pub(crate) async fn postponed_key_removal(
     Ok(state.objection().map(|reason| (name, reason.to_owned())))
 }
 
-pub(crate) async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
+pub async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind = 'PRIMARY' LIMIT 1";
     Ok(tx.row(sql, args![pool]).await?.is_some())
 }

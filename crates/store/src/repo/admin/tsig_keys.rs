@@ -2,23 +2,22 @@
 //!
 //! Invariants: errors never contain a key's secret.
 
+use ordain_domain::dns::tsig_key::{TsigKey, TsigScope, TsigSecret};
+use ordain_domain::ids::{PoolId, TsigKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::time::Timestamp;
 use uuid::Uuid;
 
 use super::secrets;
 use super::stored_secrets::Kind;
-use crate::domain::dns::tsig_key::{TsigKey, TsigScope, TsigSecret};
-use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, everything};
-use crate::store::repo::zones::hold_key_names;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::table::{self, Column, Table, Versioned, columns};
-use crate::store::value::{Value, args};
-use crate::store::vault::Vault;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::{List, everything};
+use crate::repo::zones::hold_key_names;
+use crate::row::Row;
+use crate::table::{self, Column, Table, Versioned, columns};
+use crate::value::{Value, args};
+use crate::vault::Vault;
 
 columns! {
     TsigKey in "tsig_keys" as "k", versioned "tsigkey";
@@ -114,16 +113,8 @@ pub async fn all(tx: &mut dyn Tx, limit: u32) -> Result<Vec<TsigKey>, StoreError
     Ok(keys)
 }
 
-/// Returns the keys with the given ids.
-pub async fn get_all(tx: &mut dyn Tx, ids: &[TsigKeyId]) -> Result<Vec<TsigKey>, StoreError> {
-    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id IN "));
-    query.bind_list(ids.iter().copied());
-    let rows = tx.rows(query.sql, query.args).await?;
-    rows.into_iter().map(|row| read(tx.vault(), row)).collect()
-}
-
 /// Returns the oldest key scoped to the zone.
-pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
+pub(crate) async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tsig_keys k WHERE k.scope = 'ZONE' AND k.resource_id = $1 \
          ORDER BY k.created_at, k.id LIMIT 1"
@@ -133,7 +124,7 @@ pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, S
 }
 
 /// Returns the key that signs a secondary zone's requests: the one of [`use_for_masters`], or else [`of_zone`].
-pub(crate) async fn for_masters(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
+pub async fn for_masters(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
     match tx.row("SELECT tsigkey_id FROM zone_master_keys WHERE zone_id = $1", args![zone]).await? {
         Some(mut row) => get(tx, row.id("tsigkey_id")?).await,
         None => of_zone(tx, zone).await,
@@ -141,14 +132,14 @@ pub(crate) async fn for_masters(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<
 }
 
 /// Makes a secondary zone sign its requests with this key, which may be scoped to another zone.
-pub(crate) async fn use_for_masters(tx: &mut dyn Tx, zone: ZoneId, key: TsigKeyId) -> Result<(), StoreError> {
+pub async fn use_for_masters(tx: &mut dyn Tx, zone: ZoneId, key: TsigKeyId) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_master_keys (zone_id, tsigkey_id) VALUES ($1, $2) \
                ON CONFLICT (zone_id) DO UPDATE SET tsigkey_id = excluded.tsigkey_id";
     tx.run(sql, args![zone, key]).await.map(drop)
 }
 
 /// Returns the readable stored keys that have this name as a DNS name.
-pub(crate) async fn named(tx: &mut dyn Tx, name: &str) -> Result<Vec<TsigKey>, StoreError> {
+pub async fn named(tx: &mut dyn Tx, name: &str) -> Result<Vec<TsigKey>, StoreError> {
     hold_key_names(tx).await?;
     let plain = name.trim_end_matches('.').to_ascii_lowercase();
     let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE lower(k.name) IN ($1, $2)");
@@ -157,14 +148,14 @@ pub(crate) async fn named(tx: &mut dyn Tx, name: &str) -> Result<Vec<TsigKey>, S
 }
 
 /// Returns the secondary zones that have selected this key with [`use_for_masters`].
-pub(crate) async fn users_of(tx: &mut dyn Tx, key: TsigKeyId) -> Result<Vec<ZoneId>, StoreError> {
+pub async fn users_of(tx: &mut dyn Tx, key: TsigKeyId) -> Result<Vec<ZoneId>, StoreError> {
     let sql = "SELECT z.id FROM zone_master_keys m JOIN zones z ON z.id = m.zone_id \
                WHERE m.tsigkey_id = $1 AND z.deleted = '0' AND z.kind = 'SECONDARY' ORDER BY z.id";
     tx.rows(sql, args![key]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
 /// Returns up to `limit` of the secondary zones for which [`for_masters`] returns this key, by id.
-pub(crate) async fn signing_zones(
+pub async fn signing_zones(
     tx: &mut dyn Tx,
     key: TsigKeyId,
     after: Option<ZoneId>,
@@ -182,7 +173,7 @@ pub(crate) async fn signing_zones(
 }
 
 /// Returns up to `limit` of the keys that may transfer a zone: its own, newest first, and then its pool's.
-pub(crate) async fn opening(
+pub async fn opening(
     tx: &mut dyn Tx,
     zone: ZoneId,
     limit: u32,
@@ -247,7 +238,7 @@ pub async fn delete(tx: &mut dyn Tx, id: TsigKeyId) -> Result<bool, StoreError> 
 }
 
 /// Returns the name of a pool whose targets or name servers name the key.
-pub(crate) async fn pool_naming(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<String>, StoreError> {
+pub async fn pool_naming(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<String>, StoreError> {
     let sql = "SELECT name FROM pools WHERE id IN (SELECT pool_id FROM pool_targets WHERE tsigkey_id = $1 \
                UNION SELECT pool_id FROM pool_nameservers WHERE tsigkey_id = $1) ORDER BY name LIMIT 1";
     tx.row(sql, args![id]).await?.map(|mut row| row.text("name")).transpose()

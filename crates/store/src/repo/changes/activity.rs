@@ -11,23 +11,24 @@
 //!   several authors, because a colleague can complete it.
 //! - A marker has no records on either side, so transfers and earlier releases take it for an entry without effect.
 
-use crate::domain::auth::api_token::USER_PREFIX;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::activity::{Change, ChangeKind, Changes, OriginFilter, Position, Selection};
-use crate::domain::zone::delta::{JournalEntry, fold};
-use crate::domain::zone::edit_id::EditId;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::{Author, ChangedSet, UPDATE_KEY_PREFIX};
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::list::range::{self, lookup};
-use crate::store::repo::{Effort, ListError, journal, zones};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::auth::api_token::USER_PREFIX;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::page::Scope;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::activity::{Change, ChangeKind, Changes, OriginFilter, Position, Selection};
+use ordain_domain::zone::delta::{JournalEntry, fold};
+use ordain_domain::zone::edit_id::EditId;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::{Author, ChangedSet, UPDATE_KEY_PREFIX};
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::list::range::{self, lookup};
+use crate::repo::{Effort, ListError, journal, zones};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 const MAX_CHANGES: u64 = 100;
 /// A page ends with the change that reaches this size, and a larger change is shortened.
@@ -39,7 +40,7 @@ const MARKERS: [(ChangeKind, i64); 3] =
     [(ChangeKind::Created, 1), (ChangeKind::Deleted, 2), (ChangeKind::Undeleted, 3)];
 
 /// Journals who has created, deleted or undeleted a zone. It must be the first entry of its generation.
-pub(crate) async fn mark(
+pub async fn mark(
     tx: &mut dyn Tx,
     zone: &Zone,
     kind: ChangeKind,
@@ -59,21 +60,18 @@ pub(crate) async fn mark(
 }
 
 /// The changes that a caller has asked for.
-pub(crate) struct Listing<'a> {
-    pub(crate) scope: &'a Scope,
+#[derive(Debug)]
+pub struct Listing<'a> {
+    pub scope: &'a Scope,
     /// The zones of the caller's token, if it has rules.
-    pub(crate) among: Option<&'a [ZoneId]>,
-    pub(crate) selection: &'a Selection,
-    pub(crate) origin: OriginFilter,
+    pub among: Option<&'a [ZoneId]>,
+    pub selection: &'a Selection,
+    pub origin: OriginFilter,
 }
 
 impl Listing<'_> {
     /// Returns a page, and the zones of its changes.
-    pub(crate) async fn page(
-        &self,
-        tx: &mut dyn Tx,
-        effort: Effort,
-    ) -> Result<(Changes, Vec<Zone>), ListError> {
+    pub async fn page(&self, tx: &mut dyn Tx, effort: Effort) -> Result<(Changes, Vec<Zone>), ListError> {
         let limit = self.selection.limit.clamp(1, MAX_CHANGES);
         let (mut page, mut zones, mut bytes) = (Changes::default(), Vec::<Zone>::new(), 0);
         // One zone's change is read to undo it, which needs its records.

@@ -3,12 +3,13 @@
 //! Invariants: the size is known before any entry is loaded. An unknown serial is treated like one that has been
 //! pruned.
 
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// The recordset, its signatures, an NSEC3 record and the signatures of that.
 const SETS_PER_SIGNED_RECORDSET: u64 = 4;

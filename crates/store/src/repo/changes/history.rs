@@ -7,21 +7,22 @@
 
 use std::collections::HashMap;
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::page::{Direction, Page};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::{JournalEntry, RrSet, fold};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::{
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::page::{Direction, Page};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delta::{JournalEntry, RrSet, fold};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::{
     Author, ChangeFilter, ChangePage, ChangedSet, MOST, Since, UPDATE_KEY_PREFIX, ZoneChange,
 };
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::{journal, versions};
-use crate::store::sql::Query;
-use crate::store::value::args;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::{journal, versions};
+use crate::sql::Query;
+use crate::value::args;
 
 /// A publish recorded in the journal.
 #[derive(Debug, Clone, Copy)]
@@ -31,21 +32,9 @@ struct Publish {
     at: Timestamp,
 }
 
-/// Returns a page of at most 10 000 changes and the total number of matches. Returns `None` if the journal does not
-/// reach back to the `since` serial.
-pub async fn find(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    filter: &ChangeFilter,
-    page: &ChangePage,
-) -> Result<Option<Page<ZoneChange>>, StoreError> {
-    let Some((generations, total)) = select(tx, zone, filter, page, false).await? else { return Ok(None) };
-    Ok(Some(Page { items: load(tx, zone, filter, generations, None).await?, total: Some(total) }))
-}
-
 /// Like [`find`], unless the page would take too much memory. Then it returns how many of its changes fit: at least one.
 /// A change that is larger than a whole page is shortened.
-pub(crate) async fn find_if_small(
+pub async fn find_if_small(
     tx: &mut dyn Tx,
     zone: ZoneId,
     filter: &ChangeFilter,

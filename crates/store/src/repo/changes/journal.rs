@@ -5,29 +5,29 @@
 //! - Unpublished entries are never trimmed.
 //! - Trimming also deletes the versions that depend on the trimmed entries.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::history::Author;
-use crate::domain::zone::ownership::FormerSet;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::journal_growth;
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::versions::GENERATION;
-use crate::store::row::Row;
-use crate::store::sql::{Query, statement_chunks};
-use crate::store::value::{Value, args, json};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::ownership::FormerSet;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::journal_growth;
+use crate::repo::recordsets::RecordsetKey;
+use crate::repo::versions::GENERATION;
+use crate::row::Row;
+use crate::sql::{Query, statement_chunks};
+use crate::value::{Value, args, json};
 
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
      after_ttl, after_records, at, request_id, user_id, project_id, managed, former_set) VALUES";
 
 /// Whether an entry's recordset was managed. Entries of earlier releases do not say, but the service's have no author.
-pub(in crate::store::repo) const IS_MANAGED: &str =
-    "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
+pub(in crate::repo) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
 
 /// About the bytes that an entry takes in memory. Neither database reads a long text to find its length.
 pub(super) const ENTRY_BYTES: &str = "(200 + octet_length(name) + COALESCE(octet_length(before_records), 0) \
@@ -58,9 +58,9 @@ pub struct Line {
 
 /// What an entry says about its recordset besides the data.
 #[derive(Debug)]
-pub(crate) struct Marks {
-    pub(crate) managed: bool,
-    pub(crate) former: Option<FormerSet>,
+pub struct Marks {
+    pub managed: bool,
+    pub former: Option<FormerSet>,
 }
 
 /// Appends entries with a deferred insert. The caller must have locked the zones. The entries of one generation must be
@@ -70,7 +70,7 @@ pub async fn add(tx: &mut dyn Tx, lines: &[Line]) -> Result<(), StoreError> {
 }
 
 /// Like [`add`]. Each entry has its marks, if they are known.
-pub(crate) async fn add_marked(tx: &mut dyn Tx, lines: &[(&Line, Option<&Marks>)]) -> Result<(), StoreError> {
+pub async fn add_marked(tx: &mut dyn Tx, lines: &[(&Line, Option<&Marks>)]) -> Result<(), StoreError> {
     let generation = |line: &Line| (line.zone, line.entry.generation);
     let mut rows = Vec::with_capacity(lines.len());
     for lines in lines.chunk_by(|(a, _), (b, _)| generation(a) == generation(b)) {
@@ -113,7 +113,7 @@ pub async fn append_by(
 }
 
 /// Appends one entry to each of these zones, with deferred inserts.
-pub(in crate::store::repo) async fn append_each(
+pub(in crate::repo) async fn append_each(
     tx: &mut dyn Tx,
     entries: &[(ZoneId, &JournalEntry)],
     at: Timestamp,
@@ -191,7 +191,7 @@ pub async fn between(
 }
 
 /// Like [`between`], without the entries of managed recordsets and of the SOA record.
-pub(crate) async fn unmanaged_between(
+pub async fn unmanaged_between(
     tx: &mut dyn Tx,
     zone: ZoneId,
     after: Generation,
@@ -208,7 +208,7 @@ pub(crate) async fn unmanaged_between(
 
 /// The users' recordsets that lost more than their data in `after < generation <= upto`, oldest first, each with
 /// that data.
-pub(crate) async fn former_sets(
+pub async fn former_sets(
     tx: &mut dyn Tx,
     zone: ZoneId,
     after: Generation,
@@ -227,14 +227,14 @@ pub(crate) async fn former_sets(
 }
 
 /// The generation of a zone's oldest entry, and its position in that generation.
-pub(crate) async fn oldest(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<(u64, u64)>, StoreError> {
+pub async fn oldest(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<(u64, u64)>, StoreError> {
     let sql = "SELECT generation, seq FROM zone_journal WHERE zone_id = $1 ORDER BY generation, seq LIMIT 1";
     let read = |mut row: Row| Ok((row.number("generation")?, row.number("seq")?));
     tx.row(sql, args![zone]).await?.map(read).transpose()
 }
 
 /// The names of up to `limit` entries after generation `after`.
-pub(crate) async fn names_since(
+pub async fn names_since(
     tx: &mut dyn Tx,
     zone: ZoneId,
     after: Generation,
@@ -245,7 +245,7 @@ pub(crate) async fn names_since(
 }
 
 /// Returns the generation that ends the page after `after`: at [`PAGE_BYTES`] or `limit` entries. `None` at the end.
-pub(crate) async fn page_end(
+pub async fn page_end(
     tx: &mut dyn Tx,
     zone: ZoneId,
     after: Generation,
@@ -282,7 +282,7 @@ pub async fn since(
 
 /// Returns the state at `generation` of up to `limit` recordsets that changed since, ordered by name and type. `after`
 /// is an exclusive and `upto` an inclusive bound.
-pub(in crate::store::repo) async fn undo(
+pub(in crate::repo) async fn undo(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -310,7 +310,7 @@ pub(in crate::store::repo) async fn undo(
     rows.into_iter().map(read).collect()
 }
 
-pub(in crate::store::repo) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
+pub(in crate::repo) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
     Ok(JournalEntry {
         generation: row.generation("generation")?,
         name: row.name("name")?,

@@ -1,15 +1,15 @@
 //! Measures the journal by zone, and trims a zone by an amount.
 
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::journal_share::{Excess, Usage, ZoneUsage};
 use uuid::Uuid;
 
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::journal_share::{Excess, Usage, ZoneUsage};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::journal::{self, ENTRY_BYTES};
-use crate::store::row::Row;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::journal::{self, ENTRY_BYTES};
+use crate::row::Row;
+use crate::value::args;
 
 /// Zones per statement, so that no read of a large journal lasts long.
 const PAGE_SIZE: u32 = 1000;
@@ -27,7 +27,7 @@ fn usage(row: &mut Row) -> Result<Usage, StoreError> {
 }
 
 /// Measures the next zones that have entries, in the order of their ids. Each comes with its present owner.
-pub(crate) async fn page(
+pub async fn page(
     tx: &mut dyn Tx,
     after: Option<ZoneId>,
 ) -> Result<Vec<(Option<ProjectId>, ZoneUsage)>, StoreError> {
@@ -52,7 +52,7 @@ pub(crate) async fn page(
 ///
 /// Returns `None` if no published change is left, or if another trim has been at the zone since it was measured. So
 /// two trims do not both remove the same excess.
-pub(crate) async fn trim_oldest(
+pub async fn trim_oldest(
     tx: &mut dyn Tx,
     excess: &Excess,
     batch: Usage,

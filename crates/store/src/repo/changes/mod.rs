@@ -1,8 +1,8 @@
 //! The past of each zone: the journal of its changes, and the serials under which they were published.
 
-pub(crate) mod activity;
+pub mod activity;
 pub mod differences;
 pub mod history;
 pub mod journal;
-pub(crate) mod journal_usage;
+pub mod journal_usage;
 pub mod versions;

@@ -13,27 +13,28 @@
 //! - A serial that was used for two generations, as a secondary zone's masters may do, is never found, because a client
 //!   could have either.
 
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::{Query, insert_many};
-use crate::store::table::statement;
-use crate::store::value::args;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::{Query, insert_many};
+use crate::table::statement;
+use crate::value::args;
 
 /// Stored instead of a generation for a serial that was used more than once.
 const AMBIGUOUS: i64 = -1;
 /// SQL expression for the stored form of a version that cannot serve as an IXFR base. Applied to that stored form, the
 /// same expression gives the generation back.
-pub(in crate::store::repo) const WITHOUT_IXFR: &str = "-2 - generation";
+pub(in crate::repo) const WITHOUT_IXFR: &str = "-2 - generation";
 /// SQL expression for a row's generation, whether or not it is an IXFR base.
 pub(super) const GENERATION: &str =
     statement!("(CASE WHEN generation < -1 THEN ", WITHOUT_IXFR, " ELSE generation END)");
 
 /// The value of [`WITHOUT_IXFR`] for a generation.
-pub(in crate::store::repo) fn without_ixfr(generation: Generation) -> i64 {
+pub(in crate::repo) fn without_ixfr(generation: Generation) -> i64 {
     -2 - generation.number().cast_signed()
 }
 
@@ -83,7 +84,7 @@ pub async fn forget(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
 }
 
 /// Marks the versions before `generation` as unusable for IXFR. They stay usable for the history.
-pub(crate) async fn end_ixfr_before(
+pub async fn end_ixfr_before(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -97,7 +98,7 @@ pub(crate) async fn end_ixfr_before(
 }
 
 /// Returns the serial of the oldest recorded version that includes `generation`, if that is published.
-pub(crate) async fn first_with(
+pub async fn first_with(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -112,7 +113,7 @@ pub(crate) async fn first_with(
 /// Pairs each generation with the serial of the last recorded version before it, if there is one.
 ///
 /// For example, if generations 3 and 6 were published, then 4, 5 and 6 get the serial of 3, and 7 gets that of 6.
-pub(crate) async fn last_before(
+pub async fn last_before(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generations: &[Generation],
@@ -150,7 +151,7 @@ pub async fn find(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<Optio
 }
 
 /// Like [`find`], but includes versions that cannot serve as an IXFR base.
-pub async fn find_any(
+pub(crate) async fn find_any(
     tx: &mut dyn Tx,
     zone: ZoneId,
     serial: Serial,
@@ -163,7 +164,7 @@ pub async fn find_any(
 
 /// True if the journal has every change since `generation`. May be a false negative for a generation between two
 /// serials.
-pub async fn reach_back_to(
+pub(crate) async fn reach_back_to(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,

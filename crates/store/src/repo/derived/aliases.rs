@@ -7,29 +7,30 @@ use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::alias::refresh::{Alias, Phase, State};
-use crate::domain::zone::alias::{self, ADDRESS_TYPES};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::counts::Counts;
-use crate::store::repo::shards;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, RecordsetId, ZoneId};
+use ordain_domain::page::Scope;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::alias::refresh::{Alias, Phase, State};
+use ordain_domain::zone::alias::{self, ADDRESS_TYPES};
+use ordain_domain::zone::recordset::Recordset;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::counts::Counts;
+use crate::repo::shards;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// The aliases of zones that are served. CROSS JOIN makes SQLite start from the aliases.
-pub(in crate::store::repo) const LIVE: &str =
+pub(in crate::repo) const LIVE: &str =
     "aliases a CROSS JOIN zones z WHERE z.id = a.zone_id AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// The aliases that are a problem: the last lookup has failed or found nothing, and it was the third in a row or no
 /// address is served. The first term selects the index `aliases_failing`.
-pub(in crate::store::repo) const FAILING: &str = "a.error IS NOT NULL AND (a.failures >= 3 OR a.empties >= 3 OR COALESCE(\
+pub(in crate::repo) const FAILING: &str = "a.error IS NOT NULL AND (a.failures >= 3 OR a.empties >= 3 OR COALESCE(\
     (SELECT 1 FROM recordsets v WHERE v.zone_id = a.zone_id AND v.name_key = a.name_key AND v.kind = 'A'), \
     (SELECT 1 FROM recordsets v WHERE v.zone_id = a.zone_id AND v.name_key = a.name_key AND v.kind = 'AAAA')) IS NULL)";
 /// Maximum ids per statement.
@@ -40,25 +41,25 @@ const MAX_PROPAGATION_WAIT: Duration = Duration::from_secs(60);
 
 /// An alias and the zone that it is in.
 #[derive(Debug, Clone)]
-pub(crate) struct Stored {
-    pub(crate) zone_id: ZoneId,
-    pub(crate) apex: Name,
-    pub(crate) alias: Alias,
+pub struct Stored {
+    pub zone_id: ZoneId,
+    pub apex: Name,
+    pub alias: Alias,
     /// It has neither addresses nor a placeholder, as in the data of earlier releases.
-    pub(crate) lacks_placeholder: bool,
+    pub lacks_placeholder: bool,
 }
 
 /// An alias whose lookup is due.
 #[derive(Debug, Clone)]
-pub(crate) struct Due {
-    pub(crate) id: RecordsetId,
-    pub(crate) revision: u64,
-    pub(crate) target: Name,
-    pub(crate) failures: u32,
+pub struct Due {
+    pub id: RecordsetId,
+    pub revision: u64,
+    pub target: Name,
+    pub failures: u32,
 }
 
 /// Makes the lookup of a new alias, or of a new target, due now. The recordset must be stored.
-pub(crate) async fn schedule(tx: &mut dyn Tx, set: &Recordset, now: Timestamp) -> Result<(), StoreError> {
+pub async fn schedule(tx: &mut dyn Tx, set: &Recordset, now: Timestamp) -> Result<(), StoreError> {
     let sql = "INSERT INTO aliases (recordset_id, zone_id, shard, name_key, revision, due_at, rewrite_at, failures, \
                empties, has_resolved, is_delayed) VALUES ($1, $2, $3, $4, 0, $5, 0, 0, 0, FALSE, FALSE) \
                ON CONFLICT (recordset_id) DO UPDATE SET revision = aliases.revision + 1, due_at = excluded.due_at, \
@@ -68,7 +69,7 @@ pub(crate) async fn schedule(tx: &mut dyn Tx, set: &Recordset, now: Timestamp) -
 }
 
 /// Saves the state after a lookup, unless the row has changed since the revision before it.
-pub(crate) async fn save(tx: &mut dyn Tx, id: RecordsetId, state: &State) -> Result<(), StoreError> {
+pub async fn save(tx: &mut dyn Tx, id: RecordsetId, state: &State) -> Result<(), StoreError> {
     let sql = "UPDATE aliases SET revision = revision + 1, due_at = $3, checked_at = $4, resolved_at = $5, \
                rewrite_at = $6, failures = $7, empties = $8, has_resolved = $9, is_delayed = $10, chain_end = $11, \
                error = $12 WHERE recordset_id = $1 AND revision + 1 = $2";
@@ -92,7 +93,7 @@ pub(crate) async fn save(tx: &mut dyn Tx, id: RecordsetId, state: &State) -> Res
 /// Returns up to `limit` aliases in these shards that are due by `now` or after `horizon`. Projects take turns.
 /// Within one, aliases whose last lookup failed come last, and otherwise the most overdue come first. The aliases of a
 /// zone that are due together stay together, because they often share a target and so a lookup.
-pub(crate) async fn due(
+pub async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
     (now, horizon): (Timestamp, Timestamp),
@@ -132,7 +133,7 @@ pub(crate) async fn due(
 }
 
 /// Returns those of the aliases that exist.
-pub(crate) async fn get_all(
+pub async fn get_all(
     tx: &mut dyn Tx,
     ids: &[RecordsetId],
 ) -> Result<BTreeMap<RecordsetId, Stored>, StoreError> {
@@ -182,10 +183,7 @@ fn stored(row: &mut Row) -> Result<Stored, StoreError> {
 }
 
 /// Returns those of `zones` that have a [`FAILING`] alias.
-pub(crate) async fn zones_with_failing(
-    tx: &mut dyn Tx,
-    zones: &[ZoneId],
-) -> Result<HashSet<ZoneId>, StoreError> {
+pub async fn zones_with_failing(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<HashSet<ZoneId>, StoreError> {
     let select = format!("SELECT DISTINCT a.zone_id FROM aliases a WHERE {FAILING} AND a.zone_id IN ");
     let mut found = HashSet::new();
     for zones in zones.chunks(BATCH_SIZE) {
@@ -199,10 +197,7 @@ pub(crate) async fn zones_with_failing(
 }
 
 /// Returns the error of each [`FAILING`] alias among one zone's recordsets, by its name.
-pub(crate) async fn errors(
-    tx: &mut dyn Tx,
-    sets: &[Recordset],
-) -> Result<BTreeMap<Name, String>, StoreError> {
+pub async fn errors(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<BTreeMap<Name, String>, StoreError> {
     let select = format!("SELECT a.name_key, a.error FROM aliases a WHERE {FAILING} AND a.recordset_id IN ");
     let ids: Vec<RecordsetId> =
         sets.iter().filter(|set| set.kind == RecordType::ALIAS).map(|set| set.id).collect();
@@ -218,18 +213,14 @@ pub(crate) async fn errors(
 }
 
 /// Returns those of `names` at which any zone has an alias.
-pub(crate) async fn names_in_use(tx: &mut dyn Tx, names: &[&Name]) -> Result<HashSet<Name>, StoreError> {
+pub async fn names_in_use(tx: &mut dyn Tx, names: &[&Name]) -> Result<HashSet<Name>, StoreError> {
     let mut query = Query::new("SELECT DISTINCT name_key FROM aliases WHERE name_key IN ");
     query.bind_set(names.iter().map(|name| name.key().into()).collect());
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.name("name_key")).collect()
 }
 
 /// Where the alias at `name` led at its last lookup. Only zones with the project and the pool of `zone` are read.
-pub(crate) async fn chain_end(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    name: &Name,
-) -> Result<Option<Name>, StoreError> {
+pub async fn chain_end(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Option<Name>, StoreError> {
     let sql = format!(
         "SELECT a.chain_end FROM {LIVE} AND a.name_key = $2 AND a.chain_end IS NOT NULL AND EXISTS \
          (SELECT 1 FROM zones o WHERE o.id = $1 AND o.project_id = z.project_id AND o.pool_id = z.pool_id) \
@@ -239,7 +230,7 @@ pub(crate) async fn chain_end(
 }
 
 /// The records of one recordset, or none if it does not exist. The zone may be hidden.
-pub(crate) async fn records_at(
+pub async fn records_at(
     tx: &mut dyn Tx,
     zone: ZoneId,
     name: &Name,
@@ -251,21 +242,17 @@ pub(crate) async fn records_at(
 }
 
 /// Deletes the placeholder of an alias in a hidden zone. Returns the number of deleted recordsets.
-pub(crate) async fn delete_placeholder(tx: &mut dyn Tx, alias: &Recordset) -> Result<u64, StoreError> {
+pub async fn delete_placeholder(tx: &mut dyn Tx, alias: &Recordset) -> Result<u64, StoreError> {
     let sql = "DELETE FROM recordsets WHERE zone_id = $1 AND name_key = $2 AND kind = 'PTR' AND managed";
     tx.run(sql, args![alias.zone_id, alias.name.key()]).await
 }
 
-pub(crate) async fn count_in_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+pub async fn count_in_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     tx.count("SELECT count(*) AS n FROM aliases WHERE zone_id = $1", args![zone]).await
 }
 
 /// Counts the aliases in a project's zones, except in `zone`.
-pub(crate) async fn count_elsewhere(
-    tx: &mut dyn Tx,
-    project: &ProjectId,
-    zone: ZoneId,
-) -> Result<u64, StoreError> {
+pub async fn count_elsewhere(tx: &mut dyn Tx, project: &ProjectId, zone: ZoneId) -> Result<u64, StoreError> {
     // Nothing counts aliases by the owner of their zone, so this visits the project's zones or all aliases, whichever
     // are fewer. SQLite keeps the order of a CROSS JOIN.
     let zones = Counts::of(tx, "zones", &Scope::Project(Some(project.clone()))).await?.total();
@@ -282,7 +269,7 @@ pub(crate) async fn count_elsewhere(
 }
 
 /// Counts the aliases by the result of their last lookup. Each count comes with its earliest due time.
-pub(crate) async fn census(tx: &mut dyn Tx) -> Result<Vec<(Phase, u64, Timestamp)>, StoreError> {
+pub async fn census(tx: &mut dyn Tx) -> Result<Vec<(Phase, u64, Timestamp)>, StoreError> {
     let sql = format!(
         "SELECT a.error IS NOT NULL AS has_error, a.checked_at IS NOT NULL AS is_checked, a.is_delayed, \
          count(*) AS n, min(a.due_at) AS due FROM {LIVE} GROUP BY 1, 2, 3"

@@ -7,32 +7,33 @@
 //! - A pool has at most one catalog.
 //! - A catalog is locked after the member zones, and its members change only under its lock.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::catalog;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::recordsets::{self, RecordsetKey};
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::pool::catalog;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::recordsets::{self, RecordsetKey};
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 const PAGE_SIZE: u32 = 2000;
 
 /// A zone, with its name if it should be a member.
-pub(crate) type Membership = (ZoneId, Option<Name>);
+pub type Membership = (ZoneId, Option<Name>);
 
 /// Returns the id and name of a pool's catalog.
-pub(crate) async fn of_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<Option<(ZoneId, Name)>, StoreError> {
+pub async fn of_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<Option<(ZoneId, Name)>, StoreError> {
     let sql = "SELECT id, name FROM zones WHERE pool_id = $1 AND kind = 'CATALOG' AND deleted = '0'";
     tx.row(sql, args![pool]).await?.map(|mut row| Ok((row.id("id")?, row.name("name")?))).transpose()
 }
 
 /// The member recordsets that a catalog has for these zones.
-pub(crate) async fn members_among(
+pub async fn members_among(
     tx: &mut dyn Tx,
     (id, name): (ZoneId, &Name),
     zones: &[Membership],
@@ -45,7 +46,7 @@ pub(crate) async fn members_among(
 }
 
 /// All member recordsets of a catalog.
-pub(crate) async fn all_members(tx: &mut dyn Tx, catalog: &Zone) -> Result<Vec<Recordset>, StoreError> {
+pub async fn all_members(tx: &mut dyn Tx, catalog: &Zone) -> Result<Vec<Recordset>, StoreError> {
     let mut stored = Vec::new();
     let mut after = None;
     loop {
@@ -57,7 +58,7 @@ pub(crate) async fn all_members(tx: &mut dyn Tx, catalog: &Zone) -> Result<Vec<R
 }
 
 /// Builds the recordsets for all members of a new catalog.
-pub(crate) async fn first_members(
+pub async fn first_members(
     tx: &mut dyn Tx,
     catalog: &Zone,
     now: Timestamp,
@@ -67,7 +68,7 @@ pub(crate) async fn first_members(
 }
 
 /// The zones of a pool for which [`catalog::is_member`] holds.
-pub(crate) async fn eligible(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<Membership>, StoreError> {
+pub async fn eligible(tx: &mut dyn Tx, pool: PoolId) -> Result<Vec<Membership>, StoreError> {
     let sql = "SELECT id, name FROM zones WHERE pool_id = $1 AND deleted = '0' AND action <> 'DELETE' \
                AND (kind = 'PRIMARY' OR (kind = 'SECONDARY' AND transferred_at IS NOT NULL))";
     let rows = tx.rows(sql, args![pool]).await?;
@@ -80,6 +81,6 @@ fn member(catalog: &Zone, id: ZoneId, name: &Name, now: Timestamp) -> Result<Rec
     Ok(Recordset { name: member_name(&catalog.name, id)?, ..set })
 }
 
-pub(crate) fn member_name(catalog: &Name, zone: ZoneId) -> Result<Name, StoreError> {
+pub fn member_name(catalog: &Name, zone: ZoneId) -> Result<Name, StoreError> {
     catalog::member_name(catalog, zone).map_err(|error| StoreError::corrupt("name", &error))
 }

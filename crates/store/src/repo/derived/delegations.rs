@@ -2,28 +2,29 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::lifecycle::Lifecycle;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::pool::outside;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delegation::{Child, Delegation};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::dnssec::State;
-use crate::store::repo::{pools, recordsets};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dnssec::lifecycle::Lifecycle;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::pool::outside;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delegation::{Child, Delegation};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::dnssec::State;
+use crate::repo::{pools, recordsets};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
 
 /// The names of a zone's direct children, and of the delegations that the service manages in it.
-pub(crate) async fn names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, StoreError> {
+pub async fn names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, StoreError> {
     // `name <> ''` selects the partial index on zone and type.
     let sql = "SELECT name_key FROM zones WHERE parent_id = $1 AND deleted = '0' UNION SELECT name_key \
                FROM recordsets WHERE zone_id = $1 AND kind IN ($3, $4) AND name <> '' AND managed \
@@ -32,7 +33,7 @@ pub(crate) async fn names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, Sto
 }
 
 /// True if the zone's NS records name a server that need not have the zone's children.
-pub(crate) async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+pub async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
     let sql = "SELECT EXISTS (SELECT 1 FROM zone_extra_ns WHERE zone_id = $1) AS has_extra, \
                EXISTS (SELECT 1 FROM pool_also_notifies WHERE pool_id = $2) AS notifies";
     let Some(mut row) = tx.row(sql, args![zone.id, zone.pool_id]).await? else { return Ok(false) };
@@ -44,7 +45,7 @@ pub(crate) async fn has_outside_server(tx: &mut dyn Tx, zone: &Zone) -> Result<b
 }
 
 /// Those of these zones that have a child.
-pub(crate) async fn parents_among(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<ZoneId>, StoreError> {
+pub async fn parents_among(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<ZoneId>, StoreError> {
     if zones.is_empty() {
         return Ok(Vec::new());
     }
@@ -54,7 +55,7 @@ pub(crate) async fn parents_among(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<V
 }
 
 /// The zones with extra name servers that have no NS records for a child of their own pool and project.
-pub(crate) async fn incomplete_parents(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
+pub async fn incomplete_parents(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
     let sql = "SELECT DISTINCT p.id FROM zone_extra_ns x CROSS JOIN zones p CROSS JOIN zones c \
                WHERE p.id = x.zone_id AND c.parent_id = p.id AND p.deleted || '' = '0' AND c.deleted = '0' \
                AND c.pool_id = p.pool_id AND c.project_id = p.project_id AND NOT EXISTS \
@@ -63,13 +64,13 @@ pub(crate) async fn incomplete_parents(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, S
 }
 
 /// The names of a zone's direct children.
-pub(crate) async fn child_names(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {
+pub async fn child_names(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {
     let sql = "SELECT name_key FROM zones WHERE parent_id = $1 AND deleted = '0'";
     read_names(tx.rows(sql, args![zone]).await?)
 }
 
 /// A zone's direct child of this name, if it is a secondary zone.
-pub(crate) async fn secondary_child(
+pub async fn secondary_child(
     tx: &mut dyn Tx,
     zone: ZoneId,
     name: &Name,
@@ -80,11 +81,7 @@ pub(crate) async fn secondary_child(
 
 /// The names of hosted zones at which the generations after `after` changed a recordset that a delegation depends on.
 /// A DNAME affects the names below it, so a change of one returns all children.
-pub(crate) async fn changed_names(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    after: Generation,
-) -> Result<Vec<Name>, StoreError> {
+pub async fn changed_names(tx: &mut dyn Tx, zone: &Zone, after: Generation) -> Result<Vec<Name>, StoreError> {
     let sql = "SELECT DISTINCT z.name_key FROM zone_journal j JOIN zones z ON z.name_key = lower(j.name) \
                WHERE j.zone_id = $1 AND j.generation > $2 AND j.kind IN ('NS', 'CNAME', $4, $5) \
                AND z.deleted = '0' AND z.name_key <> $3 \
@@ -98,11 +95,7 @@ fn read_names(rows: Vec<Row>) -> Result<Vec<Name>, StoreError> {
 }
 
 /// Loads the delegation of each name, which must be distinct and below the parent's apex.
-pub(crate) async fn load(
-    tx: &mut dyn Tx,
-    parent: &Zone,
-    names: &[Name],
-) -> Result<Vec<Delegation>, StoreError> {
+pub async fn load(tx: &mut dyn Tx, parent: &Zone, names: &[Name]) -> Result<Vec<Delegation>, StoreError> {
     let above =
         |name: &Name| name.ancestors().take_while(|at| at.is_within(&parent.name)).collect::<Vec<_>>();
     let keys: BTreeSet<String> =

@@ -1,5 +1,5 @@
 //! The sources of recordsets that the service writes itself: ALIAS lookups, catalogs and delegations.
 
-pub(crate) mod aliases;
-pub(crate) mod catalogs;
-pub(crate) mod delegations;
+pub mod aliases;
+pub mod catalogs;
+pub mod delegations;

@@ -3,58 +3,58 @@
 //! Invariants: a zone's state changes only under the lock of its row in `zones`. A private key is stored exactly while
 //! its zone's state lists it.
 
-pub(crate) mod owners;
-pub(crate) mod sources;
+pub mod owners;
+pub mod sources;
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::key::Secret;
+use ordain_domain::dnssec::lifecycle::Lifecycle;
+use ordain_domain::dnssec::schedule::{CLOCK_TOLERANCE, URGENT};
+use ordain_domain::dnssec::served::Obstacle;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::admin::secrets::seal;
 use super::admin::stored_secrets::Kind;
 use super::shards;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::key::Secret;
-use crate::domain::dnssec::lifecycle::Lifecycle;
-use crate::domain::dnssec::schedule::{CLOCK_TOLERANCE, URGENT};
-use crate::domain::dnssec::served::Obstacle;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args, json};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args, json};
 
 /// A zone with signatures from the future is due at once, unless it is due within this time anyway.
 const SOON: Duration = Duration::from_secs(300);
 
 /// A zone that is signed, or is being switched on or off.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct State {
-    pub(crate) lifecycle: Lifecycle,
+pub struct State {
+    pub lifecycle: Lifecycle,
     /// `None` until a signed version is published.
-    pub(crate) signed: Option<Signed>,
+    pub signed: Option<Signed>,
     /// Why the last attempt to sign failed.
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
     /// What the last check of the name servers found.
     #[serde(default)]
-    pub(crate) obstacle: Option<Obstacle>,
+    pub obstacle: Option<Obstacle>,
     /// Why the parent has kept a step from removing keys, with the revision of the wait that followed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) parent_objection: Option<(u64, String)>,
+    pub parent_objection: Option<(u64, String)>,
     /// The revision of the wait after a forced confirmation. The parent is not asked at its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) forced_wait: Option<u64>,
+    pub forced_wait: Option<u64>,
 }
 
 impl State {
-    pub(crate) const fn new(lifecycle: Lifecycle) -> Self {
+    pub const fn new(lifecycle: Lifecycle) -> Self {
         Self {
             lifecycle,
             signed: None,
@@ -66,56 +66,56 @@ impl State {
     }
 
     /// Why the parent holds up the present step.
-    pub(crate) fn objection(&self) -> Option<&str> {
+    pub fn objection(&self) -> Option<&str> {
         let (revision, reason) = self.parent_objection.as_ref()?;
         (*revision == self.lifecycle.revision).then_some(reason.as_str())
     }
 
     /// A name server on which the zone, whose name is `apex`, fails validation.
-    pub(crate) fn fault(&self, apex: &Name) -> Option<&Obstacle> {
+    pub fn fault(&self, apex: &Name) -> Option<&Obstacle> {
         self.obstacle.as_ref().filter(|obstacle| obstacle.discrepancy.is_fault() && obstacle.zone == *apex)
     }
 }
 
 /// Facts about the published signatures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Signed {
+pub struct Signed {
     /// What all signatures depend on. If it changes, the whole zone is signed again.
-    pub(crate) basis: String,
+    pub basis: String,
     /// The greatest TTL of any version since the zone was switched on, in seconds.
-    pub(crate) greatest_ttl: u32,
+    pub greatest_ttl: u32,
     /// No signature expires earlier.
-    pub(crate) expires_at: Timestamp,
-    pub(crate) renew_at: Timestamp,
+    pub expires_at: Timestamp,
+    pub renew_at: Timestamp,
     /// About when the newest signature was made. Release 0.2.0 did not record it.
     #[serde(default)]
-    pub(crate) signed_at: Option<Timestamp>,
+    pub signed_at: Option<Timestamp>,
 }
 
 impl Signed {
     /// True if a signature was made under a clock that was ahead.
-    pub(crate) fn is_premature(&self, now: Timestamp) -> bool {
+    pub fn is_premature(&self, now: Timestamp) -> bool {
         self.signed_at > Some(now.plus(CLOCK_TOLERANCE))
     }
 
     /// When the zone must be signed again.
-    pub(crate) fn next_renewal(&self, now: Timestamp) -> Timestamp {
+    pub fn next_renewal(&self, now: Timestamp) -> Timestamp {
         if self.is_premature(now) { now } else { self.renew_at }
     }
 
     /// True if all signatures must be replaced at once.
-    pub(crate) fn is_urgent(&self, now: Timestamp) -> bool {
+    pub fn is_urgent(&self, now: Timestamp) -> bool {
         self.is_premature(now) || self.expires_at <= now.plus(URGENT)
     }
 }
 
-pub(crate) async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<State>, StoreError> {
+pub async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<State>, StoreError> {
     let row = tx.row("SELECT state FROM dnssec_zones WHERE zone_id = $1", args![zone]).await?;
     row.map(|mut row| row.json("state")).transpose()
 }
 
 /// The state of the project's last deleted zone of this name, if that was signed and is not purged.
-pub(crate) async fn of_last_deleted(
+pub async fn of_last_deleted(
     tx: &mut dyn Tx,
     project: &ProjectId,
     name: &Name,
@@ -126,7 +126,7 @@ pub(crate) async fn of_last_deleted(
 }
 
 /// The states of those of these zones that have one.
-pub(crate) async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<(ZoneId, State)>, StoreError> {
+pub async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<(ZoneId, State)>, StoreError> {
     let mut query = Query::new("SELECT zone_id, state FROM dnssec_zones WHERE zone_id IN ");
     query.bind_set(zones.iter().copied().map(Value::from).collect());
     states(tx, query).await
@@ -138,7 +138,7 @@ async fn states(tx: &mut dyn Tx, query: Query) -> Result<Vec<(ZoneId, State)>, S
 }
 
 /// Saves a zone's state, and when a producer should look at it next.
-pub(crate) async fn put(
+pub async fn put(
     tx: &mut dyn Tx,
     zone: ZoneId,
     state: &State,
@@ -162,7 +162,7 @@ pub(crate) async fn put(
 }
 
 /// Adds private keys as another database with the same `[secrets] keys` has stored them.
-pub(crate) async fn put_stored_secrets(
+pub async fn put_stored_secrets(
     tx: &mut dyn Tx,
     zone: ZoneId,
     secrets: &[(Uuid, String)],
@@ -175,12 +175,12 @@ pub(crate) async fn put_stored_secrets(
 }
 
 /// Deletes a zone's state and keys.
-pub(crate) async fn delete(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+pub async fn delete(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     tx.defer("DELETE FROM dnssec_zones WHERE zone_id = $1", args![zone]).await
 }
 
 /// The private keys of a zone, without those that cannot be decrypted.
-pub(crate) async fn secrets(tx: &mut dyn Tx, zone: ZoneId) -> Result<HashMap<Uuid, Secret>, StoreError> {
+pub async fn secrets(tx: &mut dyn Tx, zone: ZoneId) -> Result<HashMap<Uuid, Secret>, StoreError> {
     let mut found = HashMap::new();
     for mut row in tx.rows("SELECT id, secret FROM dnssec_keys WHERE zone_id = $1", args![zone]).await? {
         let id = row.id("id")?;
@@ -194,7 +194,7 @@ pub(crate) async fn secrets(tx: &mut dyn Tx, zone: ZoneId) -> Result<HashMap<Uui
 
 /// Up to `limit` zones in these shards that are due at `now`. Those with signatures from the future come first, and
 /// then the longest overdue.
-pub(crate) async fn due(
+pub async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
     now: Timestamp,
@@ -216,18 +216,18 @@ pub(crate) async fn due(
 }
 
 /// Makes the checks of the next minutes due now, for a test that skips time. Returns the number of zones.
-pub(crate) async fn end_backoffs(tx: &mut dyn Tx, now: Timestamp) -> Result<u64, StoreError> {
+pub async fn end_backoffs(tx: &mut dyn Tx, now: Timestamp) -> Result<u64, StoreError> {
     tx.run("UPDATE dnssec_zones SET due_at = $1 WHERE due_at <= $2", args![now, now.plus(SOON)]).await
 }
 
 /// The generation that publishes the zone's last step, unless the history no longer has it.
-pub(crate) async fn last_event(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Generation>, StoreError> {
+pub async fn last_event(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Generation>, StoreError> {
     let sql = "SELECT generation FROM dnssec_events WHERE zone_id = $1 ORDER BY generation DESC LIMIT 1";
     tx.row(sql, args![zone]).await?.map(|mut row| row.generation("generation")).transpose()
 }
 
 /// Records the step that a generation publishes.
-pub(crate) async fn add_event(
+pub async fn add_event(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -237,7 +237,7 @@ pub(crate) async fn add_event(
     tx.defer(sql, args![zone, generation, event]).await
 }
 
-pub(crate) async fn events(
+pub async fn events(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generations: RangeInclusive<Generation>,

@@ -4,18 +4,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::owner::Owner;
-use crate::domain::dnssec::signer::Change;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::{Query, insert_into, statement_chunks};
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::owner::Owner;
+use ordain_domain::dnssec::signer::Change;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::{Query, insert_into, statement_chunks};
+use crate::value::{Value, args};
 
 const SELECT: &str = "SELECT place, name, has_data, sets FROM dnssec_owners WHERE zone_id = ";
 const COLUMNS: [&str; 7] = ["zone_id", "place", "name", "has_data", "linked", "expires_at", "sets"];
@@ -40,7 +41,7 @@ fn owner(row: &mut Row, name: Name, has_data: bool, column: &str) -> Result<Owne
     Ok(Owner { name, has_data, sets: sets.ok_or_else(|| StoreError::corrupt(column, "is cut short"))? })
 }
 
-pub(in crate::store::repo) fn read(mut row: Row) -> Result<Placed, StoreError> {
+pub(in crate::repo) fn read(mut row: Row) -> Result<Placed, StoreError> {
     let (place, name, has_data) = (row.text("place")?, row.name("name")?, row.bool("has_data")?);
     Ok((place, owner(&mut row, name, has_data, "sets")?))
 }
@@ -57,7 +58,7 @@ async fn read_all(tx: &mut dyn Tx, queries: Vec<Query>) -> Result<Vec<Placed>, S
 }
 
 /// The owners at `places`, and below each name in `witnesses` the given number of owners that have data.
-pub(crate) async fn around(
+pub async fn around(
     tx: &mut dyn Tx,
     zone: ZoneId,
     places: &[String],
@@ -77,7 +78,7 @@ pub(crate) async fn around(
 }
 
 /// The member of the chain before each place, and the last one, which precedes the first.
-pub(crate) async fn predecessors(
+pub async fn predecessors(
     tx: &mut dyn Tx,
     zone: ZoneId,
     places: &[String],
@@ -115,18 +116,14 @@ async fn names(tx: &mut dyn Tx, query: Query) -> Result<Vec<Name>, StoreError> {
 }
 
 /// The names at and below a place that have data.
-pub(crate) async fn names_within(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    place: &str,
-) -> Result<Vec<Name>, StoreError> {
+pub async fn names_within(tx: &mut dyn Tx, zone: ZoneId, place: &str) -> Result<Vec<Name>, StoreError> {
     let mut query = Query::new("SELECT name FROM dnssec_owners WHERE has_data AND zone_id = ");
     query.bind(zone).and_starts("place", place);
     names(tx, query).await
 }
 
 /// Up to `limit` names with a signature that expires before `before`, earliest first.
-pub(crate) async fn expiring(
+pub async fn expiring(
     tx: &mut dyn Tx,
     zone: ZoneId,
     before: Timestamp,
@@ -138,28 +135,28 @@ pub(crate) async fn expiring(
 }
 
 /// When the zone's first signature expires.
-pub(crate) async fn expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Timestamp>, StoreError> {
+pub async fn expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Timestamp>, StoreError> {
     let sql = "SELECT expires_at FROM dnssec_owners WHERE zone_id = $1 AND expires_at IS NOT NULL \
                ORDER BY expires_at LIMIT 1";
     tx.row(sql, args![zone]).await?.map(|mut row| row.time("expires_at")).transpose()
 }
 
 /// The latest time at which the first signature of an owner expires.
-pub(crate) async fn latest_expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Timestamp>, StoreError> {
+pub async fn latest_expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Timestamp>, StoreError> {
     let sql = "SELECT expires_at FROM dnssec_owners WHERE zone_id = $1 AND expires_at IS NOT NULL \
                ORDER BY expires_at DESC LIMIT 1";
     tx.row(sql, args![zone]).await?.map(|mut row| row.time("expires_at")).transpose()
 }
 
 /// Replaces all owners of a zone, and deletes its journal of them.
-pub(crate) async fn replace(tx: &mut dyn Tx, zone: ZoneId, changes: &[Change]) -> Result<(), StoreError> {
+pub async fn replace(tx: &mut dyn Tx, zone: ZoneId, changes: &[Change]) -> Result<(), StoreError> {
     tx.defer("DELETE FROM dnssec_owners WHERE zone_id = $1", args![zone]).await?;
     tx.defer("DELETE FROM dnssec_journal WHERE zone_id = $1", args![zone]).await?;
     add(tx, zone, changes).await
 }
 
 /// Applies the changes of one generation, and journals them.
-pub(crate) async fn apply(
+pub async fn apply(
     tx: &mut dyn Tx,
     zone: ZoneId,
     generation: Generation,
@@ -212,7 +209,7 @@ async fn insert(
 }
 
 /// The served RRsets that one change affects.
-pub(in crate::store::repo) fn entries(mut row: Row) -> Result<Vec<JournalEntry>, StoreError> {
+pub(in crate::repo) fn entries(mut row: Row) -> Result<Vec<JournalEntry>, StoreError> {
     let (generation, name) = (row.generation("generation")?, row.name("name")?);
     let mut served = |column| {
         let owner = owner(&mut row, name.clone(), false, column)?;

@@ -2,31 +2,28 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dnssec::canonical::position;
+use ordain_domain::dnssec::signer::Source;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+
 use super::owners::LOOKUP_BATCH;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dnssec::canonical::position;
-use crate::domain::dnssec::signer::Source;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::args;
 
 const SELECT: &str = "SELECT name_key, kind, ttl, records FROM recordsets WHERE zone_id = ";
 const PAGE_SIZE: usize = 4096;
 
 /// Names by their position in canonical order.
-pub(crate) type Sources = BTreeMap<String, Source>;
+pub type Sources = BTreeMap<String, Source>;
 
 /// Up to `limit` names that changed since the published version, each with whether a delegation or DNAME came or went.
-pub(crate) async fn changed(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    limit: u64,
-) -> Result<Vec<(Name, bool)>, StoreError> {
+pub async fn changed(tx: &mut dyn Tx, zone: &Zone, limit: u64) -> Result<Vec<(Name, bool)>, StoreError> {
     let sql = "SELECT name, kind, (before_records IS NULL) <> (after_records IS NULL) AS flips FROM zone_journal \
                WHERE zone_id = $1 AND generation > $2 LIMIT $3";
     let read = |mut row: Row| {
@@ -49,7 +46,7 @@ fn add(sources: &mut Sources, zone: &Zone, mut row: Row) -> Result<(Name, Record
 }
 
 /// The given names and their ancestors in the zone, with the recordsets of the newest generation.
-pub(crate) async fn at(tx: &mut dyn Tx, zone: &Zone, names: Vec<Name>) -> Result<Sources, StoreError> {
+pub async fn at(tx: &mut dyn Tx, zone: &Zone, names: Vec<Name>) -> Result<Sources, StoreError> {
     let mut sources = Sources::new();
     for name in names {
         for name in
@@ -75,7 +72,7 @@ pub(crate) async fn at(tx: &mut dyn Tx, zone: &Zone, names: Vec<Name>) -> Result
 }
 
 /// All names of the newest generation that have recordsets.
-pub(crate) async fn all(tx: &mut dyn Tx, zone: &Zone) -> Result<Sources, StoreError> {
+pub async fn all(tx: &mut dyn Tx, zone: &Zone) -> Result<Sources, StoreError> {
     let (mut sources, mut after) = (Sources::new(), None::<(Name, RecordType)>);
     loop {
         let mut query = Query::new(SELECT);
@@ -96,7 +93,7 @@ pub(crate) async fn all(tx: &mut dyn Tx, zone: &Zone) -> Result<Sources, StoreEr
 }
 
 /// Up to 100 direct children for which a zone has no NS records.
-pub(crate) async fn undelegated(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {
+pub async fn undelegated(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {
     let sql = "SELECT c.name FROM zones c WHERE c.parent_id = $1 AND c.deleted = '0' AND c.action <> 'DELETE' \
                AND NOT EXISTS (SELECT 1 FROM recordsets r WHERE r.zone_id = $1 AND r.name_key = c.name_key \
                AND r.kind = 'NS' AND r.records <> '[]') LIMIT 100";

@@ -4,15 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::insert_many;
-use crate::store::value::args;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::insert_many;
+use crate::value::args;
 
 /// Stores token `$2` for resource `$1`. Changes no row if a greater token is stored.
-pub(in crate::store) const CLAIM: &str = "INSERT INTO fences (resource, token) VALUES ($1, $2) \
+pub(crate) const CLAIM: &str = "INSERT INTO fences (resource, token) VALUES ($1, $2) \
     ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE fences.token <= excluded.token";
 
 /// Records `token` for the resource. Call this in the transaction whose writes it guards.

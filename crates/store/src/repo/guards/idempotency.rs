@@ -3,10 +3,11 @@
 //! Invariants: a reply is written in the transaction that does the work, so it exists if and only if the work was
 //! committed. At most one transaction commits per key.
 
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// The unique constraint on the idempotency key.
 pub const KEY_TAKEN: &str = "inbox_once_key";
@@ -27,7 +28,7 @@ pub async fn keep(tx: &mut dyn Tx, outcomes: &[(String, String)], now: Timestamp
 }
 
 /// Empties the reply of `key`, with a deferred statement. The key stays used.
-pub(crate) async fn drop_reply(tx: &mut dyn Tx, key: &str) -> Result<(), StoreError> {
+pub async fn drop_reply(tx: &mut dyn Tx, key: &str) -> Result<(), StoreError> {
     tx.defer("UPDATE inbox SET reply = '' WHERE once_key = $1", args![key]).await
 }
 

@@ -3,47 +3,48 @@
 //! PostgreSQL computes its identity (`current_database_identity` in V0018). SQLite's is a constant, which a backup
 //! replaces in its copy.
 
-use crate::domain::service::guards::database::Timeline;
-use crate::domain::time::Timestamp;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::service::guards::database::Timeline;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::BoundQuery;
+use crate::row::Row;
+use crate::value::args;
 
 const SQLITE: &str = "sqlite";
 /// Precedes the last part of PostgreSQL's identity.
 const TIMELINE: &str = ", timeline ";
 /// The statement that marks a SQLite backup.
-pub(in crate::store) const MARK_AS_BACKUP: &str = "INSERT INTO database_identity (id, identity) \
+pub(crate) const MARK_AS_BACKUP: &str = "INSERT INTO database_identity (id, identity) \
     VALUES (1, 'backup') ON CONFLICT (id) DO UPDATE SET identity = excluded.identity";
 
 /// The stored identity and the actual one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Identity {
-    pub(crate) stored: Option<String>,
-    pub(crate) actual: String,
+pub struct Identity {
+    pub stored: Option<String>,
+    pub actual: String,
     /// When a restore was last noticed.
-    pub(crate) restored_at: Option<Timestamp>,
+    pub restored_at: Option<Timestamp>,
 }
 
 impl Identity {
-    pub(crate) fn is_recorded(&self) -> bool {
+    pub fn is_recorded(&self) -> bool {
         self.stored.as_ref() == Some(&self.actual)
     }
 
     /// True if the rows come from another database. A copy of a stopped SQLite deployment has lost nothing.
-    pub(crate) fn is_restored(&self) -> bool {
+    pub fn is_restored(&self) -> bool {
         self.stored.as_ref().is_some_and(|stored| *stored != self.actual && stored != SQLITE)
     }
 
     /// When the latest restore or fail-over was noticed, or `now` if one is still to be noticed.
-    pub(crate) fn latest_restore(&self, now: Timestamp) -> Option<Timestamp> {
+    pub fn latest_restore(&self, now: Timestamp) -> Option<Timestamp> {
         if self.is_restored() { Some(now) } else { self.restored_at }
     }
 
     /// The present timeline, unless the database is a standby or does not show it. `first` is the process's first one.
-    pub(crate) fn timeline(&self, first: Option<&Timeline>) -> Option<Timeline> {
+    pub fn timeline(&self, first: Option<&Timeline>) -> Option<Timeline> {
         let (database, number) = self.actual.split_once(TIMELINE)?;
         let number = u32::from_str_radix(number, 16).ok()?;
         let has_failed_over = first.is_some_and(|first| first.database == database && first.number < number);
@@ -51,7 +52,7 @@ impl Identity {
     }
 
     /// True if only PostgreSQL's timeline has changed: a standby was promoted, or recovered to a point in time.
-    pub(crate) fn is_fail_over(&self) -> bool {
+    pub fn is_fail_over(&self) -> bool {
         let stored = self.stored.as_deref().and_then(|stored| stored.split_once(TIMELINE));
         stored
             .zip(self.actual.split_once(TIMELINE))
@@ -59,13 +60,13 @@ impl Identity {
     }
 }
 
-pub(crate) async fn get(tx: &mut dyn Tx) -> Result<Identity, StoreError> {
+pub async fn get(tx: &mut dyn Tx) -> Result<Identity, StoreError> {
     let (sql, args) = query(tx.dialect());
     read(tx.rows(sql, args).await?)
 }
 
 /// Builds the query for [`get`]. It has no FROM clause, so further columns can be appended.
-pub(in crate::store::repo) fn query(dialect: Dialect) -> BoundQuery {
+pub(in crate::repo) fn query(dialect: Dialect) -> BoundQuery {
     let actual = match dialect {
         Dialect::Sqlite => format!("'{SQLITE}'"),
         Dialect::Postgres => String::from("current_database_identity()"),
@@ -77,7 +78,7 @@ pub(in crate::store::repo) fn query(dialect: Dialect) -> BoundQuery {
     (sql.into(), args![])
 }
 
-pub(in crate::store::repo) fn read(rows: Vec<Row>) -> Result<Identity, StoreError> {
+pub(in crate::repo) fn read(rows: Vec<Row>) -> Result<Identity, StoreError> {
     let mut row = rows.into_iter().next().ok_or_else(|| StoreError::corrupt("actual", "no row"))?;
     Ok(Identity {
         stored: row.text_opt("stored")?,
@@ -87,7 +88,7 @@ pub(in crate::store::repo) fn read(rows: Vec<Row>) -> Result<Identity, StoreErro
 }
 
 /// Stores the actual identity. Returns false if another transaction has done so.
-pub(crate) async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp) -> Result<bool, StoreError> {
+pub async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp) -> Result<bool, StoreError> {
     let sql = "INSERT INTO database_identity (id, identity, restored_at) VALUES (1, $1, $2) ON CONFLICT (id) \
                DO UPDATE SET identity = excluded.identity, restored_at = excluded.restored_at \
                WHERE database_identity.identity <> excluded.identity";
@@ -95,6 +96,6 @@ pub(crate) async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp)
 }
 
 /// Marks a SQLite database that is left behind, so that its next start counts as a restore.
-pub(crate) async fn mark_as_backup(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub async fn mark_as_backup(tx: &mut dyn Tx) -> Result<(), StoreError> {
     tx.run(MARK_AS_BACKUP, args![]).await.map(drop)
 }

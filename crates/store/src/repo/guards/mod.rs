@@ -2,4 +2,4 @@
 
 pub mod fences;
 pub mod idempotency;
-pub(crate) mod identity;
+pub mod identity;

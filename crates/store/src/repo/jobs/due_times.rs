@@ -2,23 +2,24 @@
 //!
 //! Invariant: a time may be too early, but is never too late.
 
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
 
 /// Each time is `None` if there is no such work.
 #[derive(Debug)]
-pub(crate) struct DueTimes {
-    pub(crate) lagging_zone: Option<Timestamp>,
-    pub(crate) refresh: Option<Timestamp>,
-    pub(crate) signed_zone: Option<Timestamp>,
-    pub(crate) alias: Option<Timestamp>,
-    pub(crate) pool_work: Option<Timestamp>,
+pub struct DueTimes {
+    pub lagging_zone: Option<Timestamp>,
+    pub refresh: Option<Timestamp>,
+    pub signed_zone: Option<Timestamp>,
+    pub alias: Option<Timestamp>,
+    pub pool_work: Option<Timestamp>,
     /// A pending import or export, and an uploaded part, always count as due.
-    pub(crate) job: Option<Timestamp>,
+    pub job: Option<Timestamp>,
 }
 
-pub(crate) async fn read(tx: &mut dyn Tx) -> Result<DueTimes, StoreError> {
+pub async fn read(tx: &mut dyn Tx) -> Result<DueTimes, StoreError> {
     let lagging = "SELECT MIN(next_attempt_at) AS due FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
     let jobs = "SELECT 0 AS due FROM tasks WHERE status = 'PENDING' UNION SELECT 0 FROM import_parts";
     Ok(DueTimes {

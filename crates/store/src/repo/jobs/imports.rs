@@ -5,13 +5,14 @@
 
 use std::collections::HashMap;
 
-use crate::domain::dns::zonefile::Report;
-use crate::domain::ids::TaskId;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args, json};
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::ids::TaskId;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::Query;
+use crate::value::{Value, args, json};
 
 /// Stores one part of a file. Storing it again has no effect.
 pub async fn add_part(

@@ -1,7 +1,7 @@
 //! Work that waits in the database: imports, exports, refreshes of secondary zones, and notifications.
 
 #[cfg(feature = "testing")]
-pub(crate) mod due_times;
+pub mod due_times;
 pub mod imports;
 pub mod outbox;
 pub mod refreshes;

@@ -8,15 +8,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::{Query, insert_many};
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::{Query, insert_many};
+use crate::value::args;
 
 /// A queued notification. `Id` is `()` before it is inserted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,7 +112,7 @@ pub async fn put(
 /// Returns the oldest queued notifications of a priority.
 pub async fn first(tx: &mut dyn Tx, priority: &str, limit: u32) -> Result<Vec<Waiting<i64>>, StoreError> {
     let sql = "SELECT id, zone_id, priority, body FROM outbox WHERE priority = $1 ORDER BY id LIMIT $2";
-    let read = |mut row: crate::store::Row| {
+    let read = |mut row: crate::Row| {
         Ok(Waiting {
             id: row.int("id")?,
             zone: row.id_opt("zone_id")?,

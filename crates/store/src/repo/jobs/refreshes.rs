@@ -8,18 +8,19 @@
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::SoaTimers;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::shards;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::SoaTimers;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::shards;
+use crate::sql::Query;
+use crate::value::args;
 
 /// The refresh state of a secondary zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,19 +61,19 @@ pub async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Refresh>, Store
 
 /// The last time that a master confirmed a secondary zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Contact {
+pub struct Contact {
     /// `None` before the first transfer.
-    pub(crate) at: Option<Timestamp>,
+    pub at: Option<Timestamp>,
     /// A refresh has failed since.
-    pub(crate) is_failing: bool,
-    pub(crate) timers: SoaTimers,
+    pub is_failing: bool,
+    pub timers: SoaTimers,
 }
 
 const CONTACTS: &str = "SELECT f.zone_id, f.checked_at, f.attempts, z.transferred_at, z.refresh, z.retry, z.expire, \
     z.minimum FROM zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.kind = 'SECONDARY'";
 
 /// Returns the last contacts of the secondary zones among these, of which there must be at least one.
-pub(crate) async fn last_contacts(
+pub async fn last_contacts(
     tx: &mut dyn Tx,
     zones: &[ZoneId],
 ) -> Result<HashMap<ZoneId, Contact>, StoreError> {
@@ -82,7 +83,7 @@ pub(crate) async fn last_contacts(
 }
 
 /// Like [`last_contacts`], for all secondary zones.
-pub(crate) async fn all_contacts(tx: &mut dyn Tx) -> Result<HashMap<ZoneId, Contact>, StoreError> {
+pub async fn all_contacts(tx: &mut dyn Tx) -> Result<HashMap<ZoneId, Contact>, StoreError> {
     let mut query = Query::new(CONTACTS);
     query.push(" AND z.deleted = '0'");
     contacts(tx, query).await
@@ -145,11 +146,7 @@ pub async fn extend_lease(
 }
 
 /// Deletes the versions whose serials are ahead of `serial` (RFC 1982), after the masters went back to it.
-pub(crate) async fn forget_versions_above(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    serial: Serial,
-) -> Result<(), StoreError> {
+pub async fn forget_versions_above(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<(), StoreError> {
     let sql = "DELETE FROM zone_versions WHERE zone_id = $1 \
                AND (serial - $2 + 4294967296) % 4294967296 BETWEEN 1 AND 2147483648";
     tx.defer(sql, args![zone, serial]).await
@@ -165,9 +162,7 @@ pub async fn put(tx: &mut dyn Tx, zone: ZoneId, refresh: &Refresh) -> Result<(),
 }
 
 /// Returns the name and the masters of each secondary zone that has data. It works on the schema of every release.
-pub(crate) async fn masters_of_transferred_zones(
-    tx: &mut dyn Tx,
-) -> Result<Vec<(Name, Vec<HostPort>)>, StoreError> {
+pub async fn masters_of_transferred_zones(tx: &mut dyn Tx) -> Result<Vec<(Name, Vec<HostPort>)>, StoreError> {
     let sql = "SELECT name, masters FROM zones WHERE deleted = '0' AND kind = 'SECONDARY' \
                AND transferred_at IS NOT NULL AND action <> 'DELETE' ORDER BY name";
     let rows = tx.rows(sql, args![]).await?;

@@ -7,16 +7,17 @@
 
 use std::time::Duration;
 
-use crate::domain::ids::{ProjectId, TaskId};
-use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::task::{Task, TaskKind, TaskOutcome};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, owned};
-use crate::store::sql::Query;
-use crate::store::table::{self, Table, columns};
-use crate::store::value::args;
+use ordain_domain::ids::{ProjectId, TaskId};
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::task::{Task, TaskKind, TaskOutcome};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::{List, owned};
+use crate::sql::Query;
+use crate::table::{self, Table, columns};
+use crate::value::args;
 
 columns! {
     Task in "tasks" as "t";
@@ -88,7 +89,7 @@ pub async fn find(
 /// Deletes a job in any state and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TaskId) -> Result<bool, StoreError> {
     let existed = tx.run("DELETE FROM tasks WHERE id = $1", args![id]).await? > 0;
-    crate::store::repo::imports::discard(tx, id).await?;
+    crate::repo::imports::discard(tx, id).await?;
     Ok(existed)
 }
 
@@ -98,7 +99,7 @@ pub async fn free(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<Vec<Tas
 }
 
 /// Like [`free`], with the project of each job. Projects take turns, so that one's backlog cannot fill the list.
-pub(crate) async fn free_with_projects(
+pub async fn free_with_projects(
     tx: &mut dyn Tx,
     now: Timestamp,
     limit: u32,
@@ -187,7 +188,7 @@ pub async fn finish(
     ];
     let Some(row) = tx.row(sql, args).await? else { return Ok(None) };
     tx.run("DELETE FROM task_orders WHERE task_id = $1", args![id]).await?;
-    crate::store::repo::imports::discard(tx, id).await?;
+    crate::repo::imports::discard(tx, id).await?;
     table::read(row).map(Some)
 }
 

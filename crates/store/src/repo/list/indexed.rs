@@ -13,20 +13,20 @@
 //!
 //! Invariants: the choice changes the cost of a page and never its content.
 
+use ordain_domain::page::PageRequest;
 use thiserror::Error;
 
 use super::List;
 use super::range::{Candidates, Marker, PageQuery, Part};
-use crate::domain::page::PageRequest;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::BoundQuery;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::Value;
 
 /// A list may read this many rows beyond its page without being a search.
-pub(in crate::store::repo) const FEW: u64 = 1000;
+pub(in crate::repo) const FEW: u64 = 1000;
 /// If at least one in this many rows matches, reading in order fills a page sooner than sorting the matches.
 const DENSE: u64 = 50;
 /// Rows per statement when the rows of a merged page are read by id.
@@ -34,7 +34,7 @@ const IDS_PER_STATEMENT: usize = 1024;
 
 /// How much a list may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Effort {
+pub enum Effort {
     /// About as many rows as it returns.
     Indexed,
     /// All rows of its scope.
@@ -43,7 +43,7 @@ pub(crate) enum Effort {
 
 /// Why a list returned no page.
 #[derive(Debug, Error)]
-pub(crate) enum ListError {
+pub enum ListError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The list needs [`Effort::Search`].
@@ -53,7 +53,7 @@ pub(crate) enum ListError {
 
 impl ListError {
     /// The error of a list that was allowed a search.
-    pub(crate) fn into_store_error(self) -> StoreError {
+    pub fn into_store_error(self) -> StoreError {
         match self {
             Self::Store(error) => error,
             Self::NeedsSearch => StoreError::Statement { reason: self.to_string() },
@@ -63,30 +63,30 @@ impl ListError {
 
 /// A list with the indexes that can serve it.
 #[derive(Debug, Clone)]
-pub(in crate::store::repo) struct IndexedList {
+pub(in crate::repo) struct IndexedList {
     /// Its `from` has only the listed table.
-    pub(in crate::store::repo) list: List,
+    pub(in crate::repo) list: List,
     /// Joined to the listed table.
-    pub(in crate::store::repo) join: String,
+    pub(in crate::repo) join: String,
     /// The conditions for the rows that the caller may see.
-    pub(in crate::store::repo) visible: Query,
+    pub(in crate::repo) visible: Query,
     /// The caller's conditions, and those on the joined table.
-    pub(in crate::store::repo) filter: Query,
+    pub(in crate::repo) filter: Query,
     /// The number of visible rows.
-    pub(in crate::store::repo) size: u64,
+    pub(in crate::repo) size: u64,
     /// The number of matches, if it is known without reading them.
-    pub(in crate::store::repo) total: Option<u64>,
+    pub(in crate::repo) total: Option<u64>,
     /// Disjoint sets that together hold all visible rows.
-    pub(in crate::store::repo) all: Vec<Candidates>,
+    pub(in crate::repo) all: Vec<Candidates>,
     /// Alternatives to `all`, each of which holds all matches.
-    pub(in crate::store::repo) narrower: Vec<Vec<Candidates>>,
+    pub(in crate::repo) narrower: Vec<Vec<Candidates>>,
     /// The visible rows as disjoint parts, or `None` if no index has the order.
-    pub(in crate::store::repo) parts: Option<Vec<Part>>,
+    pub(in crate::repo) parts: Option<Vec<Part>>,
 }
 
 impl IndexedList {
     /// Returns the rows of a page and the total number of matches.
-    pub(in crate::store::repo) async fn page<K: Sync>(
+    pub(in crate::repo) async fn page<K: Sync>(
         &self,
         tx: &mut dyn Tx,
         page: &PageRequest<K>,
@@ -121,7 +121,7 @@ impl IndexedList {
     }
 
     /// Counts the matches, or returns `None` if that would be a search.
-    pub(in crate::store::repo) async fn count_if_few<K: Sync>(
+    pub(in crate::repo) async fn count_if_few<K: Sync>(
         &self,
         tx: &mut dyn Tx,
         page: &PageRequest<K>,

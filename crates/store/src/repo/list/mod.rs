@@ -38,15 +38,15 @@ pub(super) mod indexed;
 pub(super) mod range;
 pub mod tombstones;
 
+use ordain_domain::page::{Direction, NamedSortKey, Page, PageRequest, PlainSortKey, Scope};
 use uuid::Uuid;
 
-use crate::domain::page::{Direction, NamedSortKey, Page, PageRequest, PlainSortKey, Scope};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::table::{self, Table};
-use crate::store::value::Value;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::table::{self, Table};
+use crate::value::Value;
 
 /// The SQL fragments of a paginated query.
 #[derive(Debug, Clone)]

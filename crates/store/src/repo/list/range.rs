@@ -5,21 +5,21 @@
 
 use std::cmp::Ordering;
 
+use ordain_domain::page::{Direction, PageRequest, Scope};
 use uuid::Uuid;
 
-use crate::domain::page::{Direction, PageRequest, Scope};
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::sql::Query;
+use crate::value::Value;
 
 // SQLite numbers the indexes of a table's constraints in the order of its CREATE TABLE statement (V0001).
 /// The index of the primary key of `zones`.
-pub(in crate::store::repo) const ZONES_BY_ID: &str = "sqlite_autoindex_zones_1";
+pub(in crate::repo) const ZONES_BY_ID: &str = "sqlite_autoindex_zones_1";
 /// The index of `UNIQUE (name_key, pool_id, deleted)`.
-pub(in crate::store::repo) const ZONES_BY_NAME: &str = "sqlite_autoindex_zones_2";
+pub(in crate::repo) const ZONES_BY_NAME: &str = "sqlite_autoindex_zones_2";
 /// The index of `UNIQUE (zone_id, name_key, kind)`.
-pub(in crate::store::repo) const RECORDSETS_BY_ZONE_AND_NAME: &str = "sqlite_autoindex_recordsets_2";
+pub(in crate::repo) const RECORDSETS_BY_ZONE_AND_NAME: &str = "sqlite_autoindex_recordsets_2";
 
 /// Ends a subquery that must run on its own: neither engine moves conditions across a LIMIT.
 const FENCE: &str = " LIMIT 9223372036854775807";
@@ -32,7 +32,7 @@ const POSTGRES_SETTINGS: &str = "SELECT set_config('client_connection_check_inte
      set_config('enable_incremental_sort', 'off', TRUE), set_config('plan_cache_mode', 'force_generic_plan', TRUE)";
 
 /// Prepares the rest of a transaction for the statements of this module.
-pub(in crate::store::repo) async fn configure(tx: &mut dyn Tx) -> Result<(), StoreError> {
+pub(in crate::repo) async fn configure(tx: &mut dyn Tx) -> Result<(), StoreError> {
     match tx.dialect() {
         Dialect::Sqlite => Ok(()),
         Dialect::Postgres => tx.defer(POSTGRES_SETTINGS, Vec::new()).await,
@@ -41,7 +41,7 @@ pub(in crate::store::repo) async fn configure(tx: &mut dyn Tx) -> Result<(), Sto
 
 /// Joins the row of `table` whose id is `key`, looking it up for each row on the left. The primary key must be the
 /// table's first constraint.
-pub(in crate::store::repo) fn lookup(dialect: Dialect, table: &str, alias: &str, key: &str) -> String {
+pub(in crate::repo) fn lookup(dialect: Dialect, table: &str, alias: &str, key: &str) -> String {
     match dialect {
         // For an equality, SQLite would first read the whole table into a Bloom filter if someone has run ANALYZE.
         Dialect::Sqlite => format!(
@@ -55,7 +55,7 @@ pub(in crate::store::repo) fn lookup(dialect: Dialect, table: &str, alias: &str,
 
 /// The entries of an index that belong to one project or zone, or all of them.
 #[derive(Debug, Clone)]
-pub(in crate::store::repo) struct Range {
+pub(in crate::repo) struct Range {
     dialect: Dialect,
     alias: &'static str,
     /// The FROM clause.
@@ -68,12 +68,7 @@ pub(in crate::store::repo) struct Range {
 
 impl Range {
     /// A whole index. `index` is its name in SQLite.
-    pub(in crate::store::repo) fn new(
-        dialect: Dialect,
-        table: &str,
-        alias: &'static str,
-        index: &str,
-    ) -> Self {
+    pub(in crate::repo) fn new(dialect: Dialect, table: &str, alias: &'static str, index: &str) -> Self {
         let from = match dialect {
             Dialect::Sqlite => format!("{table} {alias} INDEXED BY {index}"),
             Dialect::Postgres => format!("{table} {alias}"),
@@ -82,7 +77,7 @@ impl Range {
     }
 
     /// Restricts the first column of the index to one value.
-    pub(in crate::store::repo) fn within(mut self, column: &str, value: Value) -> Self {
+    pub(in crate::repo) fn within(mut self, column: &str, value: Value) -> Self {
         let column = format!("{}.{column}", self.alias);
         self.condition.push(" AND ").push(&column);
         match (self.dialect, &value) {
@@ -101,7 +96,7 @@ impl Range {
     }
 
     /// Restricts an index that begins with `project_id` to the scope's project, if it has one.
-    pub(in crate::store::repo) fn owned_by(self, scope: &Scope) -> Self {
+    pub(in crate::repo) fn owned_by(self, scope: &Scope) -> Self {
         match scope {
             Scope::AllProjects => self,
             Scope::Project(project) => self.within("project_id", project.as_ref().into()),
@@ -109,14 +104,14 @@ impl Range {
     }
 
     /// Adds conditions.
-    pub(in crate::store::repo) fn and(mut self, conditions: impl FnOnce(&mut Query) -> &mut Query) -> Self {
+    pub(in crate::repo) fn and(mut self, conditions: impl FnOnce(&mut Query) -> &mut Query) -> Self {
         conditions(&mut self.condition);
         self
     }
 
     /// A query for `columns` of these rows. `next` are the columns of the index after the one given to
     /// [`Self::within`].
-    pub(in crate::store::repo) fn select(&self, columns: &str, next: &[&str]) -> Query {
+    pub(in crate::repo) fn select(&self, columns: &str, next: &[&str]) -> Query {
         let mut query = Query::new(&format!("SELECT {columns} FROM {}", self.from));
         query.append(&self.condition).push(&self.order_by(next, "ASC"));
         query
@@ -132,16 +127,16 @@ impl Range {
 
 /// A set of rows that an index finds, in no useful order.
 #[derive(Debug, Clone)]
-pub(in crate::store::repo) struct Candidates {
+pub(in crate::repo) struct Candidates {
     /// Returns each row once, with all columns of the listed table.
-    pub(in crate::store::repo) rows: Query,
+    pub(in crate::repo) rows: Query,
     /// Returns at least as many rows, and can stop after any of them.
-    pub(in crate::store::repo) entries: Query,
+    pub(in crate::repo) entries: Query,
 }
 
 impl Candidates {
     /// The rows of a range. See [`Range::select`].
-    pub(in crate::store::repo) fn of(range: &Range, next: &[&str]) -> Self {
+    pub(in crate::repo) fn of(range: &Range, next: &[&str]) -> Self {
         Self {
             rows: range.select(&format!("{}.*", range.alias), next),
             entries: range.select("1 AS one", next),
@@ -149,14 +144,14 @@ impl Candidates {
     }
 
     /// The rows that `select` returns for a list of columns.
-    pub(in crate::store::repo) fn selected(alias: &str, select: impl Fn(&str) -> Query) -> Self {
+    pub(in crate::repo) fn selected(alias: &str, select: impl Fn(&str) -> Query) -> Self {
         Self { rows: select(&format!("{alias}.*")), entries: select("1 AS one") }
     }
 }
 
 /// A part of a list.
 #[derive(Debug, Clone)]
-pub(in crate::store::repo) enum Part {
+pub(in crate::repo) enum Part {
     /// A range whose index continues with this sort key and the id.
     Sorted(Range, &'static str),
     /// A range whose index continues with the sort key alone. Rows with equal keys are read together and sorted.

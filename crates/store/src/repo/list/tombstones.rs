@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// How long a deleted item remains a valid marker.
 pub const RETENTION: Duration = Duration::from_secs(24 * 3600);

@@ -2,26 +2,27 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use ordain_domain::page::Scope;
+use ordain_domain::tenancy::inherited::{Inherited, InheritedShare, MAX_SHARES};
+use ordain_domain::tenancy::ownership_transfer::TransferRequest;
+use ordain_domain::zone::Zone;
+
 use super::transfer_accepts;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::tenancy::inherited::{Inherited, InheritedShare, MAX_SHARES};
-use crate::domain::tenancy::ownership_transfer::TransferRequest;
-use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::{dnssec, zones};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::table::{Column, Table};
-use crate::store::value::{Value, args, json};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::{dnssec, zones};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::table::{Column, Table};
+use crate::value::{Value, args, json};
 
 /// Returns what `new_owner` would inherit with the zone if the ownership changed now.
 ///
 /// A share with `new_owner` is left out, because the change ends that share. At most [`MAX_SHARES`] + 1 shares are read,
 /// so that the caller can tell that the zone has too many.
-pub(crate) async fn current(
+pub async fn current(
     tx: &mut dyn Tx,
     zone: ZoneId,
     new_owner: Option<&ProjectId>,
@@ -67,7 +68,7 @@ async fn foreign_zones(
     Ok(Vec::from_iter(names))
 }
 
-pub(crate) async fn set_offered(
+pub async fn set_offered(
     tx: &mut dyn Tx,
     id: TransferRequestId,
     offered: &Inherited,
@@ -77,7 +78,7 @@ pub(crate) async fn set_offered(
 }
 
 /// Returns the active ones of these requests, each with what it offers unless an earlier release made it.
-pub(crate) async fn offered(
+pub async fn offered(
     tx: &mut dyn Tx,
     ids: &[TransferRequestId],
 ) -> Result<Vec<(TransferRequest, Option<Inherited>)>, StoreError> {
@@ -91,7 +92,7 @@ pub(crate) async fn offered(
     rows.iter_mut().map(|row| Ok((TransferRequest::decode(row, ())?, read(row)?))).collect()
 }
 
-pub(crate) async fn set_accepted(
+pub async fn set_accepted(
     tx: &mut dyn Tx,
     id: TransferAcceptId,
     accepted: &Inherited,
@@ -101,7 +102,7 @@ pub(crate) async fn set_accepted(
 }
 
 /// Returns what went with those of these accepts that are visible in `scope`.
-pub(crate) async fn accepted(
+pub async fn accepted(
     tx: &mut dyn Tx,
     scope: &Scope,
     ids: &[TransferAcceptId],

@@ -1,6 +1,6 @@
 //! Tables for zone shares and ownership transfers.
 
-pub(crate) mod inherited;
+pub mod inherited;
 pub mod shares;
 pub mod transfer_accepts;
 pub mod transfer_requests;

@@ -2,18 +2,18 @@
 //!
 //! Invariants: a zone is shared with each project at most once.
 
+use ordain_domain::ids::{ProjectId, ShareId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, Scope};
+use ordain_domain::tenancy::share::Share;
+use ordain_domain::time::Timestamp;
 use uuid::Uuid;
 
-use crate::domain::ids::{ProjectId, ShareId, ZoneId};
-use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
-use crate::domain::tenancy::share::Share;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::List;
-use crate::store::sql::Query;
-use crate::store::table::{self, Table, columns};
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::List;
+use crate::sql::Query;
+use crate::table::{self, Table, columns};
+use crate::value::args;
 
 columns! {
     Share in "shares" as "s";

@@ -2,14 +2,15 @@
 //!
 //! Invariants: an accept is deleted together with its transfer request.
 
-use crate::domain::ids::TransferAcceptId;
-use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
-use crate::domain::tenancy::ownership_transfer::TransferAccept;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::List;
-use crate::store::sql::Query;
-use crate::store::table::{self, Table, columns};
+use ordain_domain::ids::TransferAcceptId;
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, Scope};
+use ordain_domain::tenancy::ownership_transfer::TransferAccept;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::List;
+use crate::sql::Query;
+use crate::table::{self, Table, columns};
 
 columns! {
     TransferAccept in "zone_transfer_accepts" as "a";

@@ -2,15 +2,16 @@
 //!
 //! Invariants: a zone has at most one active request. Requests for a deleted zone are hidden but can still be deleted.
 
-use crate::domain::ids::TransferRequestId;
-use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
-use crate::domain::tenancy::ownership_transfer::TransferRequest;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::{List, everything};
-use crate::store::table::{self, Table, columns};
-use crate::store::value::args;
+use ordain_domain::ids::TransferRequestId;
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, Scope};
+use ordain_domain::tenancy::ownership_transfer::TransferRequest;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::{List, everything};
+use crate::table::{self, Table, columns};
+use crate::value::args;
 
 columns! {
     TransferRequest in "zone_transfer_requests" as "t", versioned "transfer request";

@@ -3,12 +3,13 @@
 //! Invariants: a zone has at most one claim. Each new claim has a greater fencing token, so work that is still running
 //! under an older claim can be detected.
 
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::{Query, insert_many};
-use crate::store::value::{Value, args};
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::{Query, insert_many};
+use crate::value::{Value, args};
 
 /// Claims a zone until `expires` and returns the fencing token, or `None` if another worker has an unexpired claim.
 /// Fails with [`StoreError::Reference`] if the zone does not exist.

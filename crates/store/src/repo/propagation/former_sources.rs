@@ -1,10 +1,11 @@
 //! What the targets of each pool transferred from earlier. Name servers can still have zones with these sources.
 
-use crate::domain::pool::{Pool, ownership};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::pool::{Pool, ownership};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::args;
 
 /// Records the sources of a pool whose targets are about to change.
 pub(super) async fn remember(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreError> {
@@ -19,7 +20,7 @@ pub(super) async fn remember(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreEr
 }
 
 /// Returns the pool as drivers need it: each target adopts the zones of the former sources. It must not be stored.
-pub(crate) async fn adopted_by(tx: &mut dyn Tx, mut pool: Pool) -> Result<Pool, StoreError> {
+pub async fn adopted_by(tx: &mut dyn Tx, mut pool: Pool) -> Result<Pool, StoreError> {
     let sql = "SELECT driver, source FROM former_sources WHERE pool_id = $1 ORDER BY driver, source";
     let read = |mut row: Row| Ok::<_, StoreError>((row.text("driver")?, row.text("source")?));
     let former = tx.rows(sql, args![pool.id]).await?.into_iter().map(read).collect::<Result<Vec<_>, _>>()?;

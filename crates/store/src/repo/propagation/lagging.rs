@@ -1,16 +1,17 @@
 //! The zones that one name server of a pool lacks.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{NameserverId, PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::problem::{MISSED_DELETION, Source};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::published::WITHHELD;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{args, json};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{NameserverId, PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::problem::{MISSED_DELETION, Source};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::published::WITHHELD;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{args, json};
 
 /// A zone with its name and serial.
 pub(crate) type Version = (ZoneId, Name, Serial);
@@ -21,7 +22,7 @@ pub(super) fn version(mut row: Row) -> Result<Version, StoreError> {
 
 /// Returns up to `limit` zones that a server has not been seen to serve, or has a problem with. Each comes with whether
 /// it is forgotten: ACTIVE and without such a problem, so that nothing will ask the server for it again.
-pub(crate) async fn unserved(
+pub async fn unserved(
     tx: &mut dyn Tx,
     pool: PoolId,
     server: NameserverId,
@@ -40,7 +41,7 @@ pub(crate) async fn unserved(
 
 /// Returns a page of the zones whose propagation has missed a server `since` then. ACTIVE zones with a problem are left
 /// out, because the workers' probes bring those to the server.
-pub(crate) async fn missed(
+pub async fn missed(
     tx: &mut dyn Tx,
     server: NameserverId,
     since: Timestamp,
@@ -63,7 +64,7 @@ pub(crate) async fn missed(
 }
 
 /// Returns up to `limit` deleted zones that a server may still have.
-pub(crate) async fn missed_deletions(
+pub async fn missed_deletions(
     tx: &mut dyn Tx,
     server: NameserverId,
     limit: u32,
@@ -76,11 +77,7 @@ pub(crate) async fn missed_deletions(
 }
 
 /// Returns the ACTIVE zones of a pool among the `limit` zones that were published last.
-pub(crate) async fn last_published(
-    tx: &mut dyn Tx,
-    pool: PoolId,
-    limit: u32,
-) -> Result<Vec<Version>, StoreError> {
+pub async fn last_published(tx: &mut dyn Tx, pool: PoolId, limit: u32) -> Result<Vec<Version>, StoreError> {
     let sql = "SELECT z.id, z.name, z.serial FROM (SELECT id FROM zones ORDER BY feed_at DESC LIMIT $2) r \
                CROSS JOIN zones z WHERE z.id = r.id AND z.pool_id = $1 AND z.deleted || '' = '0' \
                AND z.status || '' = 'ACTIVE' AND z.kind <> 'CATALOG'";

@@ -2,14 +2,15 @@
 //!
 //! Invariants: there is one row per zone and name server, holding the latest result.
 
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::{Query, insert_many};
-use crate::store::value::args;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{NameserverId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::{Query, insert_many};
+use crate::value::args;
 
 /// The result of one SOA poll.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +42,7 @@ pub async fn put(tx: &mut dyn Tx, states: &[(ZoneId, NameserverState)]) -> Resul
 }
 
 /// Like [`put`], for the answers about one zone.
-pub(crate) async fn put_answers(
+pub async fn put_answers(
     tx: &mut dyn Tx,
     zone: ZoneId,
     answers: &[(NameserverId, Answer)],
@@ -55,7 +56,7 @@ pub(crate) async fn put_answers(
 pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<NameserverState>, StoreError> {
     let sql = "SELECT nameserver_id, serial, status, seen_at FROM nameserver_states WHERE zone_id = $1 \
                ORDER BY nameserver_id";
-    let state = |mut row: crate::store::Row| {
+    let state = |mut row: crate::Row| {
         let nameserver_id = row.id("nameserver_id")?;
         let serial = row.int_opt("serial")?.map(|n| u32::try_from(n).map(Serial::new)).transpose();
         let serial = serial.map_err(|e| StoreError::corrupt("serial", &e))?;

@@ -6,11 +6,12 @@
 
 use std::time::Duration;
 
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// How long after its last transaction the process that changed a pool keeps the rollout, before a producer takes over.
 pub const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
@@ -26,7 +27,12 @@ pub struct Work {
 }
 
 /// Starts or restarts the rollout for a pool.
-pub async fn begin(tx: &mut dyn Tx, pool: PoolId, version: u64, now: Timestamp) -> Result<(), StoreError> {
+pub(crate) async fn begin(
+    tx: &mut dyn Tx,
+    pool: PoolId,
+    version: u64,
+    now: Timestamp,
+) -> Result<(), StoreError> {
     let sql = "INSERT INTO pool_work (pool_id, version, after_zone, due_at) VALUES ($1, $2, NULL, $3) \
                ON CONFLICT (pool_id) DO UPDATE SET version = excluded.version, after_zone = NULL, \
                due_at = excluded.due_at";
@@ -35,7 +41,7 @@ pub async fn begin(tx: &mut dyn Tx, pool: PoolId, version: u64, now: Timestamp) 
 }
 
 /// Leaves the rollout of this pool version to a producer, which need not wait for it.
-pub(crate) async fn hand_over(
+pub async fn hand_over(
     tx: &mut dyn Tx,
     pool: PoolId,
     version: u64,
@@ -53,7 +59,7 @@ pub async fn is_unfinished(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Resul
 }
 
 /// Carries an unfinished rollout over to a pool version with the same NS set and targets.
-pub async fn keep(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Result<(), StoreError> {
+pub(crate) async fn keep(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Result<(), StoreError> {
     tx.run("UPDATE pool_work SET version = $1 WHERE pool_id = $2", args![version, pool]).await?;
     Ok(())
 }

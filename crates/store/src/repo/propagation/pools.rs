@@ -7,22 +7,23 @@
 
 use std::collections::HashMap;
 
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::soa;
-use crate::domain::ids::{PoolId, TargetId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_addresses, outside};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::admin::secrets::{self, Options};
-use crate::store::repo::list::{List, everything};
-use crate::store::repo::zones::hold_pools;
-use crate::store::repo::{BoundQuery, QueryResults, former_sources, pool_work};
-use crate::store::row::Row;
-use crate::store::sql::{Query, insert_many};
-use crate::store::table::{self, Table, columns};
-use crate::store::value::{args, json};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::soa;
+use ordain_domain::ids::{PoolId, TargetId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target, ns_addresses, outside};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::admin::secrets::{self, Options};
+use crate::repo::list::{List, everything};
+use crate::repo::zones::hold_pools;
+use crate::repo::{BoundQuery, QueryResults, former_sources, pool_work};
+use crate::row::Row;
+use crate::sql::{Query, insert_many};
+use crate::table::{self, Table, columns};
+use crate::value::{args, json};
 
 columns! {
     Pool in "pools" as "p", versioned "pool";
@@ -84,10 +85,10 @@ pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError>
 }
 
 /// What differs after any change of a pool, also if a deleted pool's id is reused or a backup is restored.
-pub(crate) type Stamp = (PoolId, u64, Timestamp);
+pub type Stamp = (PoolId, u64, Timestamp);
 
 /// Returns the stamp of every pool, for cache validation.
-pub(crate) async fn stamps(tx: &mut dyn Tx) -> Result<Vec<Stamp>, StoreError> {
+pub async fn stamps(tx: &mut dyn Tx) -> Result<Vec<Stamp>, StoreError> {
     tx.expect_one();
     let sql = "SELECT id, version, COALESCE(updated_at, created_at) AS changed_at FROM pools ORDER BY id";
     let read = |mut row: Row| Ok((row.id("id")?, row.number("version")?, row.time("changed_at")?));
@@ -95,7 +96,7 @@ pub(crate) async fn stamps(tx: &mut dyn Tx) -> Result<Vec<Stamp>, StoreError> {
 }
 
 /// Returns the pools that have a zone. It works on the schema of every release.
-pub(crate) async fn with_zones(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
+pub async fn with_zones(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
     let rows = tx.rows("SELECT DISTINCT pool_id FROM zones WHERE deleted = '0'", args![]).await?;
     rows.into_iter().map(|mut row| row.id("pool_id")).collect()
 }
@@ -145,7 +146,7 @@ pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, S
 }
 
 /// Increments a pool's version and has all its zones checked on the name servers, after its catalog zone changed.
-pub(crate) async fn restart_rollout(tx: &mut dyn Tx, id: PoolId, now: Timestamp) -> Result<(), StoreError> {
+pub async fn restart_rollout(tx: &mut dyn Tx, id: PoolId, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE pools SET version = version + 1, updated_at = $1 WHERE id = $2 RETURNING version";
     match tx.row(sql, args![now, id]).await? {
         Some(mut row) => pool_work::begin(tx, id, row.number("version")?, now).await,
@@ -154,7 +155,7 @@ pub(crate) async fn restart_rollout(tx: &mut dyn Tx, id: PoolId, now: Timestamp)
 }
 
 /// Returns the ids of all pools, in order.
-pub(crate) async fn ids(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
+pub async fn ids(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
     tx.rows("SELECT id FROM pools ORDER BY id", args![])
         .await?
         .into_iter()
@@ -163,7 +164,7 @@ pub(crate) async fn ids(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
 }
 
 /// Returns the ids of the pools that may have an attribute whose key begins with `prefix`.
-pub(crate) async fn with_attribute(tx: &mut dyn Tx, prefix: &str) -> Result<Vec<PoolId>, StoreError> {
+pub async fn with_attribute(tx: &mut dyn Tx, prefix: &str) -> Result<Vec<PoolId>, StoreError> {
     let rows = tx
         .rows("SELECT id FROM pools WHERE attributes LIKE $1 ORDER BY id", args![format!("%\"{prefix}%")])
         .await?;
@@ -171,7 +172,7 @@ pub(crate) async fn with_attribute(tx: &mut dyn Tx, prefix: &str) -> Result<Vec<
 }
 
 /// Returns the addresses in each pool's `also_notifies`. It reads no secret.
-pub(crate) async fn also_notified(tx: &mut dyn Tx) -> Result<Vec<(PoolId, HostPort)>, StoreError> {
+pub async fn also_notified(tx: &mut dyn Tx) -> Result<Vec<(PoolId, HostPort)>, StoreError> {
     let rows =
         tx.rows("SELECT pool_id, host, port FROM pool_also_notifies ORDER BY host, port", args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.id("pool_id")?, address(&mut row)?))).collect()
@@ -183,7 +184,7 @@ pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
 }
 
 /// True if this change of a pool has all its zones propagated again.
-pub(crate) fn starts_rollout(old: &Pool, new: &Pool) -> bool {
+pub fn starts_rollout(old: &Pool, new: &Pool) -> bool {
     ns_set_changed(old, new)
         || targets_changed(old, new)
         || outside::has_name_server(old) != outside::has_name_server(new)
@@ -230,7 +231,7 @@ fn adopt_ids(new: &mut Pool, old: &Pool) {
 }
 
 /// Sorts a pool's parts into their canonical order.
-pub(crate) fn in_order(mut pool: Pool) -> Pool {
+pub fn in_order(mut pool: Pool) -> Pool {
     pool.ns_records.sort_by_key(|r| (r.priority, r.hostname.key()));
     pool.nameservers.sort_by(|a, b| a.at.cmp(&b.at));
     pool.also_notifies.sort_by(|a, b| a.at.cmp(&b.at));
@@ -284,7 +285,7 @@ async fn load(tx: &mut dyn Tx, only: &Query) -> Result<Vec<Pool>, StoreError> {
 }
 
 /// Builds the queries for one pool, or for all if `only` is `None`.
-pub(in crate::store::repo) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
+pub(in crate::repo) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
     let mut query = Query::default();
     if let Some(id) = only {
         query = Query::new(" WHERE p.id = ");
@@ -313,7 +314,7 @@ fn queries(only: &Query) -> Vec<BoundQuery> {
 }
 
 /// Decodes the results of [`queries_for`].
-pub(in crate::store::repo) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
+pub fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
     let mut next = || results.next().unwrap_or_default();
     let mut pools = next().into_iter().map(table::read).collect::<Result<Vec<Pool>, _>>()?;
     for mut row in next() {

@@ -1,17 +1,18 @@
 //! Reads the pools with sample zones and keys, for trying their servers.
 
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::pool::survey::{PoolSurvey, SampleZone};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::published::WITHHELD;
-use crate::store::repo::{catalogs, pools};
-use crate::store::value::args;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::survey::{PoolSurvey, SampleZone};
 
-pub(crate) async fn all(tx: &mut dyn Tx) -> Result<Vec<PoolSurvey>, StoreError> {
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::admin::tsig_keys;
+use crate::repo::published::WITHHELD;
+use crate::repo::{catalogs, pools};
+use crate::value::args;
+
+pub async fn all(tx: &mut dyn Tx) -> Result<Vec<PoolSurvey>, StoreError> {
     let mut surveys = Vec::new();
     for pool in pools::list(tx).await? {
         surveys.push(of_pool(tx, pool).await?);

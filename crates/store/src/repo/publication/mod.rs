@@ -1,9 +1,9 @@
 //! Publishing the next version of a zone, and reading the published one.
 
-pub(crate) mod key_holds;
-pub(crate) mod next_versions;
-pub(crate) mod occlusion;
+pub mod key_holds;
+pub mod next_versions;
+pub mod occlusion;
 pub mod published;
 pub mod publishing;
-pub(crate) mod serial_checks;
-pub(crate) mod zone_states;
+pub mod serial_checks;
+pub mod zone_states;

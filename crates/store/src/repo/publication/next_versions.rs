@@ -1,27 +1,28 @@
 //! Writes the next version of zones: the SOA record, and the serial that stands for the generation.
 
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::history::Author;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::{journal, recordsets, versions, zones};
-use crate::store::{StoreError, Tx};
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::history::Author;
+use ordain_domain::zone::recordset::Recordset;
+
+use crate::repo::{journal, recordsets, versions, zones};
+use crate::{StoreError, Tx};
 
 /// A locked zone whose generation is to be published under its serial.
 #[derive(Debug)]
-pub(crate) struct NextVersion<'a> {
-    pub(crate) zone: &'a mut Zone,
+pub struct NextVersion<'a> {
+    pub zone: &'a mut Zone,
     /// The stored SOA recordset.
-    pub(crate) soa: Option<Recordset>,
+    pub soa: Option<Recordset>,
     /// The record that replaces it.
-    pub(crate) text: Option<String>,
+    pub text: Option<String>,
     /// The zone's default TTL is known to be the published one, which saves a statement.
-    pub(crate) keeps_ttl: bool,
+    pub keeps_ttl: bool,
 }
 
 /// Publishes a locked zone's generation under its serial. `text` replaces the SOA recordset `soa`.
-pub(crate) async fn write_version(
+pub async fn write_version(
     tx: &mut dyn Tx,
     zone: &mut Zone,
     soa: Option<Recordset>,
@@ -32,7 +33,7 @@ pub(crate) async fn write_version(
 }
 
 /// Publishes several zones, which share their statements.
-pub(crate) async fn write_all(
+pub async fn write_all(
     tx: &mut dyn Tx,
     next: Vec<NextVersion<'_>>,
     now: Timestamp,

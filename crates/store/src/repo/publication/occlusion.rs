@@ -1,26 +1,27 @@
-//! Reads the recordsets that [`crate::domain::zone::occlusion`] and [`lookup`] depend on.
+//! Reads the recordsets that [`ordain_domain::zone::occlusion`] and [`lookup`] depend on.
 //!
 //! Invariants: only recordsets with records are returned. No index orders names by their suffix, so [`find_within`]
 //! reads all names of the zone; the other functions read by key.
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::lookup::{self, PathOwners};
-use crate::domain::zone::occlusion::{Cuts, Served};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::{BoundQuery, zones};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::lookup::{self, PathOwners};
+use ordain_domain::zone::occlusion::{Cuts, Served};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::recordsets::RecordsetKey;
+use crate::repo::{BoundQuery, zones};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::args;
 
 /// SQL condition: the zone `$1` has a DNAME recordset. `name <> ''` and the order select the index on zone and type.
-pub(in crate::store::repo) const HAS_DNAME: &str = "(SELECT d.id FROM recordsets d WHERE d.zone_id = $1 AND d.kind = 'TYPE39' \
+pub(in crate::repo) const HAS_DNAME: &str = "(SELECT d.id FROM recordsets d WHERE d.zone_id = $1 AND d.kind = 'TYPE39' \
      AND d.name <> '' ORDER BY d.kind, d.id LIMIT 1) IS NOT NULL";
 const SELECT: &str = "SELECT name_key, kind, project_id FROM recordsets WHERE records <> '[]' AND zone_id = ";
 /// Maximum names per statement.
@@ -35,17 +36,17 @@ fn served(mut row: Row) -> Result<Served, StoreError> {
 }
 
 /// Builds a query that returns a row if the zone has a DNAME recordset.
-pub(in crate::store::repo) fn has_dname_query(zone: ZoneId) -> BoundQuery {
+pub(in crate::repo) fn has_dname_query(zone: ZoneId) -> BoundQuery {
     (format!("SELECT 1 AS n WHERE {HAS_DNAME}").into(), args![zone])
 }
 
-pub(crate) async fn has_dname(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
+pub async fn has_dname(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
     let (sql, args) = has_dname_query(zone);
     Ok(tx.row(sql, args).await?.is_some())
 }
 
 /// The DNAME records and delegations at and above `names`, and possibly others.
-pub(crate) async fn cuts_above(
+pub async fn cuts_above(
     tx: &mut dyn Tx,
     zone: ZoneId,
     apex: &Name,
@@ -86,7 +87,7 @@ pub(crate) async fn cuts_above(
 
 /// All DNAME records of a zone, and the delegations beside them. `undo` has an earlier state of some recordsets, which
 /// then counts instead of the stored one.
-pub(crate) async fn all_cuts(
+pub async fn all_cuts(
     tx: &mut dyn Tx,
     zone: ZoneId,
     apex: &Name,
@@ -111,7 +112,7 @@ pub(crate) async fn all_cuts(
 }
 
 /// Returns up to `limit` results of `select` for the recordsets at and below `names`. It may also be called for others.
-pub(crate) async fn find_within<T: Send>(
+pub async fn find_within<T: Send>(
     tx: &mut dyn Tx,
     zone: ZoneId,
     names: &[&Name],
@@ -150,7 +151,7 @@ pub(crate) async fn find_within<T: Send>(
 }
 
 /// Like [`find_within`], for the recordsets at the names with these keys.
-pub(crate) async fn find_at<T: Send>(
+pub async fn find_at<T: Send>(
     tx: &mut dyn Tx,
     zone: ZoneId,
     keys: BTreeSet<String>,
@@ -173,7 +174,7 @@ pub(crate) async fn find_at<T: Send>(
 }
 
 /// Loads what [`lookup::locate`] needs for one name.
-pub(crate) async fn load_path(
+pub async fn load_path(
     tx: &mut dyn Tx,
     zone: ZoneId,
     apex: &Name,
@@ -191,7 +192,7 @@ pub(crate) async fn load_path(
 }
 
 /// The names and owners of a zone's direct children.
-pub(crate) async fn child_zones(
+pub async fn child_zones(
     tx: &mut dyn Tx,
     zone: ZoneId,
 ) -> Result<Vec<(Name, Option<ProjectId>)>, StoreError> {

@@ -13,25 +13,26 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dnssec::owner::Owner;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::occlusion::Cuts;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::dnssec::owners;
-use crate::store::repo::occlusion::HAS_DNAME;
-use crate::store::repo::recordsets::RecordsetKey;
-use crate::store::repo::{BoundQuery, journal, occlusion};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dnssec::owner::Owner;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::occlusion::Cuts;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::dnssec::owners;
+use crate::repo::occlusion::HAS_DNAME;
+use crate::repo::recordsets::RecordsetKey;
+use crate::repo::{BoundQuery, journal, occlusion};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// A zone's published metadata, without its records.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +73,7 @@ pub struct Transfer {
     /// The published state of recordsets that have changed since.
     undo: HashMap<RecordsetKey, (Name, Option<RrSet>)>,
     /// Decides which recordsets are left out.
-    pub(crate) cuts: Cuts,
+    pub cuts: Cuts,
     /// The key of the last row of `recordsets` that was read.
     after: Option<RecordsetKey>,
     /// All rows of `recordsets` were read. Deleted recordsets and signatures follow.
@@ -83,11 +84,11 @@ pub struct Transfer {
 
 /// SQL condition for a `zones` row that must not be served: the zone is being deleted, has no published version, or is
 /// a secondary zone that never arrived or has expired.
-pub(in crate::store::repo) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
+pub(in crate::repo) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
      OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
-pub(in crate::store::repo) fn columns() -> String {
+pub(in crate::repo) fn columns() -> String {
     format!(
         "id, pool_id, name, kind, published_ttl, serial, published_generation, action <> 'DELETE' AS stays, \
          {WITHHELD} AS withheld"
@@ -111,7 +112,7 @@ pub async fn find_all(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Vec<Publish
 }
 
 /// Returns those of `names` that no zone of any pool has.
-pub(crate) async fn names_without_zone(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Name>, StoreError> {
+pub async fn names_without_zone(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Name>, StoreError> {
     let found = find_all(tx, names).await?;
     Ok(names.iter().zip(found).filter(|(_, zones)| zones.is_empty()).map(|(name, _)| name.clone()).collect())
 }
@@ -127,7 +128,7 @@ pub async fn published_zone(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Publis
 }
 
 /// Like [`published_zone`], for many zones.
-pub(crate) async fn by_ids(
+pub async fn by_ids(
     tx: &mut dyn Tx,
     ids: &BTreeSet<ZoneId>,
 ) -> Result<HashMap<ZoneId, PublishedZone>, StoreError> {
@@ -140,7 +141,7 @@ pub(crate) async fn by_ids(
     rows.into_iter().map(|row| read_zone(row).map(|zone| (zone.id, zone))).collect()
 }
 
-pub(in crate::store::repo) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
+pub(in crate::repo) fn read_zone(mut row: Row) -> Result<PublishedZone, StoreError> {
     let withheld = row.bool("withheld")?;
     Ok(PublishedZone {
         id: row.id("id")?,
@@ -200,7 +201,7 @@ pub async fn since(
 
 /// Like [`since`] for several zones, in the same order. A zone with a DNAME gets no entries, because the search for
 /// hidden recordsets could keep the others waiting. Each zone is read by one statement, so this needs no snapshot.
-pub(crate) async fn since_all(
+pub async fn since_all(
     tx: &mut dyn Tx,
     known: &[(ZoneId, Serial, Generation)],
     limit: u64,

@@ -4,19 +4,20 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::serial_check::SerialCheck;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::{identity, recordsets, serial_checks, zones};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
-use crate::telemetry::operation;
+use ordain_domain::ids::{InstanceId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::serial_check::SerialCheck;
+use ordain_runtime::telemetry::operation;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::{identity, recordsets, serial_checks, zones};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// The publish context of a zone.
 #[derive(Debug)]
@@ -31,27 +32,27 @@ pub struct PublishContext {
 
 /// Whether a zone has a DNSSEC state, and whether it and its parent may delegate their children.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Signing {
-    pub(crate) own: bool,
-    pub(crate) has_extra_ns: bool,
+pub struct Signing {
+    pub own: bool,
+    pub has_extra_ns: bool,
     /// The parent has a DNSSEC state or extra name servers.
-    pub(crate) parent: bool,
+    pub parent: bool,
 }
 
 /// The publish contexts of locked zones.
 #[derive(Debug)]
-pub(crate) struct Loaded {
-    pub(crate) zones: Vec<(PublishContext, Signing, SerialCheck)>,
+pub struct Loaded {
+    pub zones: Vec<(PublishContext, Signing, SerialCheck)>,
     /// The database was restored and that has not been recorded yet, so every zone is due for its check.
-    pub(crate) is_restored: bool,
+    pub is_restored: bool,
     /// When each zone's last claim ends or has ended.
-    pub(crate) claim_ends: HashMap<ZoneId, Timestamp>,
+    pub claim_ends: HashMap<ZoneId, Timestamp>,
     /// The zones whose default TTL is not the published one.
-    pub(crate) new_ttls: HashSet<ZoneId>,
+    pub new_ttls: HashSet<ZoneId>,
 }
 
 /// Locks zones and loads their publish contexts.
-pub(crate) async fn load(
+pub async fn load(
     tx: &mut dyn Tx,
     ids: &[ZoneId],
     skip_locked: bool,
@@ -112,7 +113,7 @@ pub(crate) async fn load(
 }
 
 /// Returns a zone's newest generation and its published one.
-pub(crate) async fn generations(
+pub async fn generations(
     tx: &mut dyn Tx,
     id: ZoneId,
 ) -> Result<Option<(Generation, Generation)>, StoreError> {

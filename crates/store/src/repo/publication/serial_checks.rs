@@ -7,17 +7,18 @@
 
 use std::collections::HashMap;
 
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::rng;
-use crate::domain::zone::Zone;
-use crate::domain::zone::serial_check::{POOL_VERSION_GAP, Raises, SerialCheck};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::{BoundQuery, zones};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::rng;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::serial_check::{POOL_VERSION_GAP, Raises, SerialCheck};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::{BoundQuery, zones};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// The columns that [`read`] decodes, and the joins that they need on the zones `z`.
 pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.round AS zone_round, zc.base_serial, \
@@ -50,22 +51,19 @@ fn query(ids: &[ZoneId]) -> BoundQuery {
 }
 
 /// Returns the state of a zone that was read in this transaction.
-pub(crate) async fn of_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<SerialCheck, StoreError> {
+pub async fn of_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<SerialCheck, StoreError> {
     let (sql, args) = query(&[zone.id]);
     tx.row(sql, args).await?.map_or(Ok(SerialCheck::default()), |mut row| read(zone, &mut row))
 }
 
 /// Like [`zones::lock`], with the zone's state.
-pub(crate) async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, SerialCheck)>, StoreError> {
+pub async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, SerialCheck)>, StoreError> {
     let lock = tx.dialect().for_update();
     Ok(lock_all(tx, lock, &[id]).await?.pop())
 }
 
 /// Like [`zones::lock_free`], with each zone's state.
-pub(crate) async fn lock_free(
-    tx: &mut dyn Tx,
-    ids: &[ZoneId],
-) -> Result<Vec<(Zone, SerialCheck)>, StoreError> {
+pub async fn lock_free(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<(Zone, SerialCheck)>, StoreError> {
     let lock = tx.dialect().for_update_if_free();
     lock_all(tx, lock, ids).await
 }
@@ -89,7 +87,7 @@ async fn lock_all(
 }
 
 /// Saves the state of a locked zone whose servers were asked.
-pub(crate) async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Result<(), StoreError> {
+pub async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_checks (zone_id, round, base_serial, floor_serial, raises, raises_since) \
                VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (zone_id) DO UPDATE SET round = excluded.round, \
                base_serial = excluded.base_serial, floor_serial = excluded.floor_serial, raises = excluded.raises, \
@@ -100,7 +98,7 @@ pub(crate) async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Res
 }
 
 /// Starts a round for each of these pools that exists. Each zone's next serial skips `serials`.
-pub(crate) async fn begin_round(tx: &mut dyn Tx, pools: &[PoolId], serials: u32) -> Result<(), StoreError> {
+pub async fn begin_round(tx: &mut dyn Tx, pools: &[PoolId], serials: u32) -> Result<(), StoreError> {
     let before = tx.count("SELECT COALESCE(MAX(skipped), 0) AS n FROM check_rounds", args![]).await?;
     // A counter would repeat itself after the next restore.
     let round = rng::random::<i64>();
@@ -121,7 +119,7 @@ pub(crate) async fn begin_round(tx: &mut dyn Tx, pools: &[PoolId], serials: u32)
 }
 
 /// Returns the latest round of each pool that has had one, in order.
-pub(crate) async fn rounds(tx: &mut dyn Tx) -> Result<Vec<i64>, StoreError> {
+pub async fn rounds(tx: &mut dyn Tx) -> Result<Vec<i64>, StoreError> {
     tx.expect_one();
     let rows = tx.rows("SELECT round FROM pool_checks ORDER BY round", args![]).await?;
     rows.into_iter().map(|mut row| row.int("round")).collect()

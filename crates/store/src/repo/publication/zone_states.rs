@@ -2,24 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::service::problems::local_copy::Unserved;
-use crate::domain::zone::delta::RrSet;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::published::{PublishedZone, columns, read_zone};
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::service::problems::local_copy::Unserved;
+use ordain_domain::zone::delta::RrSet;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::published::{PublishedZone, columns, read_zone};
+use crate::sql::Query;
+use crate::value::Value;
 
 /// Returns those of these zones that have a row. There must be at least one id.
-pub(crate) async fn of(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<PublishedZone>, StoreError> {
+pub async fn of(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<PublishedZone>, StoreError> {
     let mut query = select();
     query.push(" WHERE id IN ").bind_set(ids.iter().copied().map(Value::from).collect());
     read(tx, query).await
 }
 
 /// Returns up to `limit` zones, in the order of their ids.
-pub(crate) async fn page(
+pub async fn page(
     tx: &mut dyn Tx,
     after: Option<ZoneId>,
     limit: u32,
@@ -33,10 +34,7 @@ pub(crate) async fn page(
 }
 
 /// Returns the project and the aliases of those of these zones that have a row. There must be at least one id.
-pub(crate) async fn unserved(
-    tx: &mut dyn Tx,
-    ids: &[ZoneId],
-) -> Result<BTreeMap<ZoneId, Unserved>, StoreError> {
+pub async fn unserved(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<BTreeMap<ZoneId, Unserved>, StoreError> {
     let mut query = Query::new(
         "SELECT z.id, z.project_id, r.name, r.ttl, r.records FROM zones z LEFT JOIN aliases a ON a.zone_id = z.id \
          LEFT JOIN recordsets r ON r.id = a.recordset_id WHERE z.id IN ",

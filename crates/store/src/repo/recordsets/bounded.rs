@@ -1,4 +1,4 @@
-//! Reads a page of recordsets that ends at the [budget of bytes](crate::domain::page::cut).
+//! Reads a page of recordsets that ends at the [budget of bytes](ordain_domain::page::cut).
 //!
 //! The list selects the size of every recordset, but only the records of small ones. Large recordsets are read in a
 //! second step, if they fit the page.
@@ -6,13 +6,14 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::page::{self, BoundedPage, MIN_ITEM_BYTES, Page};
+use ordain_domain::zone::recordset::Recordset;
+
 use super::{locate, row};
-use crate::domain::ids::RecordsetId;
-use crate::domain::page::{self, BoundedPage, MIN_ITEM_BYTES, Page};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
 
 /// Even the longest page selects no more than its budget with records of this size.
 const SMALL_BYTES: usize = MIN_ITEM_BYTES;

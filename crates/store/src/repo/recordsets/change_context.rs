@@ -4,21 +4,22 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+
 use super::row;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::occlusion::HAS_DNAME;
-use crate::store::repo::{BoundQuery, zones};
-use crate::store::row::Row;
-use crate::store::table::statement;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::admin::quotas;
+use crate::repo::occlusion::HAS_DNAME;
+use crate::repo::{BoundQuery, zones};
+use crate::row::Row;
+use crate::table::statement;
+use crate::value::args;
 
 /// The context of one recordset change.
 #[derive(Debug)]
@@ -63,7 +64,7 @@ pub async fn load_change_context(
 
 /// Like [`load_change_context`], for several changes to one zone. Each context shows the state before any
 /// of the changes.
-pub async fn load_change_contexts(
+pub(crate) async fn load_change_contexts(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
@@ -75,7 +76,7 @@ pub async fn load_change_contexts(
 
 /// Locks zones and loads the context of each change, and whether its zone has a DNAME recordset. Without a subject, a
 /// context describes only the zone.
-pub(crate) async fn load_contexts(
+pub async fn load_contexts(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Option<Subject<'_>>)],
     wait_for_locks: bool,

@@ -4,22 +4,23 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+
 use super::RecordsetKey;
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::occlusion::has_dname_query;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::BoundQuery;
+use crate::repo::admin::quotas;
+use crate::repo::occlusion::has_dname_query;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::args;
 
 /// Maximum names or ids per statement.
 const BATCH_SIZE: usize = 1000;
@@ -49,7 +50,7 @@ pub async fn load_changeset_context(
 }
 
 /// Like [`load_changeset_context`]. Also returns whether the zone has a DNAME recordset, without a further round trip.
-pub(crate) async fn load_context_and_dname(
+pub async fn load_context_and_dname(
     tx: &mut dyn Tx,
     zone: &Zone,
     names: impl Iterator<Item = &Name>,
@@ -89,7 +90,7 @@ pub(crate) async fn load_context_and_dname(
 }
 
 /// The names and types of those of the recordsets that are in the zone.
-pub(crate) async fn names_by_id(
+pub async fn names_by_id(
     tx: &mut dyn Tx,
     zone: ZoneId,
     ids: &[RecordsetId],
@@ -106,7 +107,7 @@ pub(crate) async fn names_by_id(
 }
 
 /// Loads the recordsets at the given name keys of several locked zones, in one round trip.
-pub(crate) async fn load_at_names(
+pub async fn load_at_names(
     tx: &mut dyn Tx,
     names: &[(ZoneId, Vec<String>)],
 ) -> Result<Vec<HashMap<RecordsetKey, Recordset>>, StoreError> {

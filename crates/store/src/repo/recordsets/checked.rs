@@ -1,17 +1,18 @@
-//! Reads what the [zone checker](crate::domain::zone::check) asks for.
+//! Reads what the [zone checker](ordain_domain::zone::check) asks for.
 //!
 //! Invariant: the work of each statement is bounded by its arguments, and not by the size of the zone.
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::check::Stored;
-use crate::domain::zone::check::neighbours::Neighbour;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::check::Stored;
+use ordain_domain::zone::check::neighbours::Neighbour;
+use ordain_domain::zone::{Zone, ZoneKind};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::Value;
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
@@ -22,7 +23,7 @@ pub(super) fn stored(mut row: Row) -> Result<Stored, StoreError> {
 
 /// The recordsets that have records at `names`, and those of the names at which a hosted child zone starts. The
 /// addresses of an ALIAS, whose type is stored as `TYPE240`, are left out, because they go when it does.
-pub(crate) async fn at_names(
+pub async fn at_names(
     tx: &mut dyn Tx,
     zone: ZoneId,
     names: &[Name],
@@ -52,7 +53,7 @@ pub(crate) async fn at_names(
 }
 
 /// The zones with one of these names that have the project and the pool of `zone`.
-pub(crate) async fn neighbours(
+pub async fn neighbours(
     tx: &mut dyn Tx,
     zone: &Zone,
     names: &[Name],

@@ -7,19 +7,20 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::check::Stored;
+use ordain_domain::zone::check::changes::{MAX_CHANGES, Reach};
+use ordain_domain::zone::generation::Generation;
+
 use super::checked::stored;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::check::Stored;
-use crate::domain::zone::check::changes::{MAX_CHANGES, Reach};
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
@@ -36,7 +37,7 @@ const MAX_SEARCHED_SETS: u64 = 20_000;
 const COLUMNS: &str = "name, kind, records, description";
 
 /// A recordset with its description.
-pub(crate) type Candidate = (Stored, Option<String>);
+pub type Candidate = (Stored, Option<String>);
 
 fn candidate(mut row: Row) -> Result<Candidate, StoreError> {
     let description = row.text_opt("description")?;
@@ -56,11 +57,7 @@ fn and_contains(query: &mut Query, names: &[Name]) {
 }
 
 /// The recordsets of the changed zone that may be within `reach`, apart from those below its cuts.
-pub(crate) async fn in_zone(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    reach: &Reach,
-) -> Result<Vec<Candidate>, StoreError> {
+pub async fn in_zone(tx: &mut dyn Tx, zone: ZoneId, reach: &Reach) -> Result<Vec<Candidate>, StoreError> {
     let names = reach.suffixes();
     let mut queries = Vec::new();
     if !reach.kinds.is_empty() {
@@ -95,7 +92,7 @@ pub(crate) async fn in_zone(
 }
 
 /// The other primary zones of the project and the pool of `zone`, each with its number of recordsets.
-pub(crate) async fn other_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(ZoneId, u64)>, StoreError> {
+pub async fn other_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(ZoneId, u64)>, StoreError> {
     let Some(project) = &zone.project_id else { return Ok(Vec::new()) };
     let scope = format!("={project}");
     // `name <> ''` and the order select the index on project and name.
@@ -112,7 +109,7 @@ pub(crate) async fn other_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(Zon
 
 /// The recordsets of `zones` that may be within the `reach` of a change to the zone `apex`. The largest zones are left
 /// out if all have too many recordsets.
-pub(crate) async fn in_other_zones(
+pub async fn in_other_zones(
     tx: &mut dyn Tx,
     mut zones: Vec<(ZoneId, u64)>,
     apex: &Name,
@@ -144,7 +141,7 @@ pub(crate) async fn in_other_zones(
 
 /// The records that the recordsets at `names` had before the generation `written_in`, if that has changed them. Without
 /// a generation, these are the stored ones. Large recordsets are left out.
-pub(crate) async fn earlier(
+pub async fn earlier(
     tx: &mut dyn Tx,
     zone: ZoneId,
     written_in: Option<Generation>,

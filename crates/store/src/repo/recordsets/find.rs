@@ -2,6 +2,11 @@
 //!
 //! Invariants: a recordset is listed once, even if several of its records match.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{BoundedPage, Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+
 use super::super::list::counts::Counts;
 use super::super::list::indexed::IndexedList;
 use super::super::list::range::{self, lookup};
@@ -10,16 +15,12 @@ use super::super::{Effort, ListError};
 use super::bounded;
 use super::indexes::Indexes;
 use super::row::{self, COLUMNS, OWN_COLUMNS};
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{BoundedPage, Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::zones;
-use crate::store::row::Row;
-use crate::store::sql::{Query, exact_type};
-use crate::store::value::Value;
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::zones;
+use crate::row::Row;
+use crate::sql::{Query, exact_type};
+use crate::value::Value;
 
 /// Pages of up to this many rows, read in index order, count as small reads.
 const SMALL_PAGE_ROWS: u64 = 100;
@@ -35,14 +36,14 @@ pub enum Within<'a> {
 
 /// A request for a page of recordsets.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Listing<'a> {
-    pub(crate) filter: &'a RecordsetFilter,
-    pub(crate) page: &'a PageRequest<RecordsetSortKey>,
+pub struct Listing<'a> {
+    pub filter: &'a RecordsetFilter,
+    pub page: &'a PageRequest<RecordsetSortKey>,
     /// The recordsets whose name equals the name filter precede those that match it as a pattern.
-    pub(crate) exact_first: bool,
+    pub exact_first: bool,
     /// The page also ends at the budget of bytes.
-    pub(crate) is_bounded: bool,
-    pub(crate) effort: Effort,
+    pub is_bounded: bool,
+    pub effort: Effort,
 }
 
 /// Returns a page of recordsets. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -71,7 +72,7 @@ pub async fn find_in_zone(
 
 impl Listing<'_> {
     /// See [`find_in_zone`].
-    pub(crate) async fn in_zone(
+    pub async fn in_zone(
         self,
         tx: &mut dyn Tx,
         zone: ZoneId,
@@ -85,7 +86,7 @@ impl Listing<'_> {
     }
 
     /// See [`find`].
-    pub(crate) async fn within(
+    pub async fn within(
         self,
         tx: &mut dyn Tx,
         within: Within<'_>,
@@ -96,7 +97,7 @@ impl Listing<'_> {
     }
 
     /// Like [`Self::within`] for the recordsets that `scope` owns, as if only the zones `ids` existed.
-    pub(crate) async fn among(
+    pub async fn among(
         self,
         tx: &mut dyn Tx,
         ids: &[ZoneId],

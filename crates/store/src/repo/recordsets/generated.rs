@@ -2,18 +2,19 @@
 //!
 //! Invariants: they are managed, use the zone's TTL, and keep the same row for the lifetime of the zone.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delta::{JournalEntry, RrSet};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Status};
+
 use super::{add, update, update_records};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// The result of writing a generated recordset.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +59,7 @@ pub async fn set_generated_over(
 
 /// Like [`set_generated_over`]. If only the records of a generated recordset change, it is added to `unsaved`, so that
 /// the caller can pass those of many zones to [`update_records`].
-pub(in crate::store::repo) async fn replace_generated(
+pub(in crate::repo) async fn replace_generated(
     tx: &mut dyn Tx,
     zone: &Zone,
     old: Option<Recordset>,
@@ -95,7 +96,7 @@ pub(in crate::store::repo) async fn replace_generated(
 }
 
 /// Moves a recordset to another generation. Its version stays, because nothing that a client can edit changes.
-pub(crate) async fn set_generation(
+pub async fn set_generation(
     tx: &mut dyn Tx,
     id: RecordsetId,
     generation: Generation,

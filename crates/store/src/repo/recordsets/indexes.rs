@@ -2,13 +2,14 @@
 //!
 //! Invariants: a recordset that is not ACTIVE belongs to a zone that is not ACTIVE.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{RecordsetFilter, RecordsetSortKey, Scope};
+
 use super::super::list::range::{Candidates, Part, RECORDSETS_BY_ZONE_AND_NAME, Range, ZONES_BY_ID, lookup};
 use super::super::zones::{LISTED, NOT_ACTIVE};
 use super::record_keys;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{RecordsetFilter, RecordsetSortKey, Scope};
-use crate::store::driver::Dialect;
-use crate::store::sql::{Query, exact_type, is_exact, name_has_prefix};
+use crate::driver::Dialect;
+use crate::sql::{Query, exact_type, is_exact, name_has_prefix};
 
 /// Always true. The type index requires it, which keeps other statements from using it.
 const FOR_LISTS: &str = " AND r.name <> ''";

@@ -2,15 +2,16 @@
 //!
 //! Invariants: a recordset and its zone's attributes are read by one statement, so they are consistent.
 
+use ordain_domain::ids::{ProjectId, RecordsetId};
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::recordset::Recordset;
+
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::ids::{ProjectId, RecordsetId};
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::Value;
 
 /// A recordset with the zone attributes needed for an access check.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,23 +6,24 @@
 
 use std::cmp::Reverse;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{FloatingIpId, ProjectId, RecordsetId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::floating_ip::{Address, FloatingIp};
+use ordain_domain::zone::recordset::Recordset;
+
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{FloatingIpId, ProjectId, RecordsetId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::floating_ip::{Address, FloatingIp};
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::args;
 
 /// Value of the `resource_type` column.
-pub(crate) const FLOATING_IP: &str = "ptr:floatingip";
+pub const FLOATING_IP: &str = "ptr:floatingip";
 /// Value of the `plugin` column.
-pub(crate) const PLUGIN: &str = "floatingip";
+pub const PLUGIN: &str = "floatingip";
 /// Maximum names per query.
 const BATCH_SIZE: usize = 500;
 
@@ -89,7 +90,7 @@ pub async fn of(tx: &mut dyn Tx, project: &ProjectId) -> Result<Vec<ManagedPtr>,
 }
 
 /// Returns the floating IP PTR recordsets that a zone has at or below `name`.
-pub(crate) async fn within(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Vec<Recordset>, StoreError> {
+pub async fn within(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Vec<Recordset>, StoreError> {
     // The pattern also matches names that only end in the same characters.
     let pattern = format!("%{}", name.key());
     let mut query = select();
@@ -107,11 +108,7 @@ pub(crate) async fn within(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result
 }
 
 /// Links the recordset `to` to the floating IPs of `from`, which keeps its links.
-pub(crate) async fn copy_links(
-    tx: &mut dyn Tx,
-    from: RecordsetId,
-    to: RecordsetId,
-) -> Result<(), StoreError> {
+pub async fn copy_links(tx: &mut dyn Tx, from: RecordsetId, to: RecordsetId) -> Result<(), StoreError> {
     let links = "SELECT id FROM managed_records WHERE recordset_id = $1";
     let copy = "INSERT INTO managed_records (id, recordset_id, data, plugin, resource_type, resource_id, \
                 resource_region, tenant, extra, created_at) SELECT $1, $2, data, plugin, resource_type, resource_id, \
@@ -154,7 +151,7 @@ pub async fn assign(
 }
 
 /// Removes a recordset's link.
-pub async fn release(tx: &mut dyn Tx, set: RecordsetId) -> Result<(), StoreError> {
+pub(crate) async fn release(tx: &mut dyn Tx, set: RecordsetId) -> Result<(), StoreError> {
     tx.run("DELETE FROM managed_records WHERE recordset_id = $1", args![set]).await?;
     Ok(())
 }

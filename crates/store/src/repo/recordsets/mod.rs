@@ -2,14 +2,14 @@
 //!
 //! Invariants:
 //! - Status and action are not stored. They are derived from the zone's progress by
-//!   [`Progress::of_recordset`](crate::domain::zone::status::Progress::of_recordset).
+//!   [`Progress::of_recordset`](ordain_domain::zone::status::Progress::of_recordset).
 //! - Updates use optimistic locking on the row version.
 
 mod bounded;
 mod change_context;
 mod changeset_context;
-pub(crate) mod checked;
-pub(crate) mod dependents;
+pub mod checked;
+pub mod dependents;
 mod find;
 mod generated;
 mod indexes;
@@ -18,37 +18,37 @@ pub mod managed;
 mod past;
 mod record_keys;
 mod row;
-pub(crate) mod sink;
-
-pub(crate) use self::change_context::load_contexts;
-pub use self::change_context::{ChangeContext, Subject, load_change_context, load_change_contexts};
-pub use self::changeset_context::{ChangesetContext, load_changeset_context};
-pub(crate) use self::changeset_context::{load_at_names, load_context_and_dname, names_by_id};
-pub(crate) use self::find::Listing;
-pub use self::find::{Within, find, find_in_zone};
-pub(super) use self::generated::replace_generated;
-pub(crate) use self::generated::set_generation;
-pub use self::generated::{Generated, generated, set_generated_over};
-pub use self::located::{Located, locate};
-pub(crate) use self::past::managed_ds_at;
-pub use self::past::{PastPage, PastSet, page_at};
-pub use self::row::RecordsetKey;
-pub(super) use self::row::{COLUMNS, FROM, recordset as read};
+pub mod sink;
 
 use std::borrow::Cow;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{ProjectId, RecordsetId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+
+pub use self::change_context::load_contexts;
+pub use self::change_context::{ChangeContext, Subject, load_change_context};
+pub use self::changeset_context::{ChangesetContext, load_changeset_context};
+pub use self::changeset_context::{load_at_names, load_context_and_dname, names_by_id};
+pub use self::find::Listing;
+pub use self::find::{Within, find, find_in_zone};
+pub(super) use self::generated::replace_generated;
+pub use self::generated::set_generation;
+pub use self::generated::{Generated, generated, set_generated_over};
+pub use self::located::{Located, locate};
+pub use self::past::managed_ds_at;
+pub use self::past::{PastPage, PastSet, page_at};
 use self::row::OWN_COLUMNS;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::{self, Query};
-use crate::store::table::{self, Table, Versioned, statement};
-use crate::store::value::{Value, args, json};
+pub use self::row::RecordsetKey;
+pub(super) use self::row::{COLUMNS, FROM, recordset as read};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::{self, Query};
+use crate::table::{self, Table, Versioned, statement};
+use crate::value::{Value, args, json};
 
 /// The unique constraint on zone, name and type.
 pub const TAKEN: &str = "recordsets_zone_id_name_key_kind";
@@ -91,7 +91,7 @@ pub async fn insert_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), Stor
 }
 
 /// The bytes of the stored text of a zone's unmanaged records. Neither database reads a long text to find its length.
-pub(crate) async fn unmanaged_bytes(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+pub async fn unmanaged_bytes(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     let sql = "SELECT CAST(COALESCE(SUM(octet_length(records)), 0) AS BIGINT) AS n FROM recordsets \
                WHERE zone_id = $1 AND NOT managed";
     tx.count(sql, args![zone]).await
@@ -131,14 +131,14 @@ pub async fn kinds_at(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Vec<
 }
 
 /// Returns the name and type of one recordset that serves records of a [`RecordType::Other`].
-pub(crate) async fn first_of_other_type(
+pub async fn first_of_other_type(
     tx: &mut dyn Tx,
     zone: ZoneId,
 ) -> Result<Option<(Name, RecordType)>, StoreError> {
     // These types are stored as `TYPEnnn`. `name <> ''` selects the partial index on zone and type.
     let sql = "SELECT name, kind FROM recordsets WHERE zone_id = $1 AND kind > 'TYPE' AND kind < 'TYPF' \
                AND kind <> $2 AND name <> '' AND records <> '[]' ORDER BY kind, id LIMIT 1";
-    let read = |mut row: crate::store::Row| Ok((row.name("name")?, row.record_type("kind")?));
+    let read = |mut row: crate::Row| Ok((row.name("name")?, row.record_type("kind")?));
     tx.row(sql, args![zone, RecordType::ALIAS]).await?.map(read).transpose()
 }
 
@@ -184,7 +184,7 @@ pub(super) async fn update_records(
 }
 
 /// Like [`update_records`], and also saves the TTL, which must be set, and `managed`.
-pub(crate) async fn update_transferred(
+pub async fn update_transferred(
     tx: &mut dyn Tx,
     sets: &[Recordset],
     now: Timestamp,
@@ -216,7 +216,7 @@ pub async fn delete_deferred(tx: &mut dyn Tx, set: &Recordset) -> Result<(), Sto
 }
 
 /// Deletes recordsets with deferred statements. The caller must have locked their zone.
-pub(crate) async fn delete_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
+pub async fn delete_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
     for sets in sql::statement_chunks(sets, BULK_DELETE_ROWS) {
         let mut query = Query::new("DELETE FROM recordsets WHERE id IN ");
         query.bind_list(sets.iter().map(|set| set.id));
@@ -231,7 +231,7 @@ pub async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError
 }
 
 /// The length of all names and record text of a zone.
-pub(crate) async fn text_size(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+pub async fn text_size(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     let sql = "SELECT CAST(COALESCE(SUM(length(name) + length(records)), 0) AS BIGINT) AS n FROM recordsets \
                WHERE zone_id = $1";
     tx.count(sql, args![zone]).await
@@ -244,7 +244,7 @@ pub async fn count_of_project(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId
 }
 
 /// Reassigns the recordsets that one project has in a zone to another.
-pub(crate) async fn reassign(
+pub async fn reassign(
     tx: &mut dyn Tx,
     zone: ZoneId,
     from: &ProjectId,

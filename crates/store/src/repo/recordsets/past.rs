@@ -6,18 +6,19 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delta::RrSet;
+use ordain_domain::zone::generation::Generation;
+
 use super::row::RecordsetKey;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::Zone;
-use crate::domain::zone::delta::RrSet;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::{journal, versions};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::Value;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::{journal, versions};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::Value;
 
 /// An RRset as of an earlier generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +87,7 @@ pub async fn page_at(
 }
 
 /// The name keys of the DS sets on a page that were managed at generation `at`.
-pub(crate) async fn managed_ds_at(
+pub async fn managed_ds_at(
     tx: &mut dyn Tx,
     zone: &Zone,
     at: Generation,

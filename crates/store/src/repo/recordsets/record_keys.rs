@@ -5,8 +5,8 @@
 //!
 //! Invariants: each prefix that is followed yields a row, so a LIMIT bounds the work however many spellings are stored.
 
-use crate::store::driver::Dialect;
-use crate::store::sql::Query;
+use crate::driver::Dialect;
+use crate::sql::Query;
 
 /// The characters of a record that `record_keys` holds.
 const KEY_LENGTH: usize = 100;

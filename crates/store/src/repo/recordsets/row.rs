@@ -1,18 +1,18 @@
 //! The columns of a recordset.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Progress, Status};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::table::{Table, columns, statement};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::status::{Action, Progress, Status};
+
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::table::{Table, columns, statement};
 
 /// The FROM clause for [`COLUMNS`], excluding deleted zones.
-pub(in crate::store::repo) const FROM: &str =
-    "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
+pub(in crate::repo) const FROM: &str = "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
 
 columns! {
     Recordset in "recordsets" as "r", versioned "recordset";
@@ -23,7 +23,7 @@ columns! {
 }
 
 /// The columns that [`recordset`] decodes.
-pub(in crate::store::repo) const COLUMNS: &str =
+pub(in crate::repo) const COLUMNS: &str =
     statement!("z.propagated_generation, z.failed_generation, r.zone_id, z.name AS zone_name, ", OWN_COLUMNS);
 
 /// The columns that [`of_zone`] decodes. They need no join.
@@ -40,8 +40,8 @@ pub(super) fn status(propagated: &str, failed: &str) -> String {
 /// A recordset's key and sort position within its zone: the lowercase name, then the type.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordsetKey {
-    pub(in crate::store::repo) name_key: String,
-    pub(in crate::store::repo) kind: String,
+    pub(in crate::repo) name_key: String,
+    pub(in crate::repo) kind: String,
 }
 
 impl RecordsetKey {
@@ -58,7 +58,7 @@ impl From<&Recordset> for RecordsetKey {
 }
 
 /// Decodes a row of [`COLUMNS`].
-pub(in crate::store::repo) fn recordset(mut row: Row) -> Result<Recordset, StoreError> {
+pub(in crate::repo) fn recordset(mut row: Row) -> Result<Recordset, StoreError> {
     // A recordset's status depends only on these two generations of the zone.
     let progress = Progress {
         propagated: row.generation("propagated_generation")?,

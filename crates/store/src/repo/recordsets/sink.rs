@@ -2,18 +2,19 @@
 //!
 //! Invariants: writers hold the zone's lock. Claims are deleted with their recordset, and resources with their zone.
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::sink::{Claim, LastEvent, Resource, ResourceState, Version};
-use crate::domain::time::Timestamp;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::args;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::sink::{Claim, LastEvent, Resource, ResourceState, Version};
+use ordain_domain::time::Timestamp;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::value::args;
 
 /// Returns the last event that was applied for a resource.
-pub(crate) async fn last_event(
+pub async fn last_event(
     tx: &mut dyn Tx,
     zone: ZoneId,
     Resource { handler, kind, id }: &Resource,
@@ -29,7 +30,7 @@ pub(crate) async fn last_event(
 }
 
 /// Stores `state` as its resource's last event. With `expires`, the row is a tombstone.
-pub(crate) async fn remember(
+pub async fn remember(
     tx: &mut dyn Tx,
     zone: ZoneId,
     state: &ResourceState,
@@ -48,7 +49,7 @@ pub(crate) async fn remember(
 }
 
 /// Deletes up to `limit` expired tombstones and returns their number.
-pub(crate) async fn purge_tombstones(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
+pub async fn purge_tombstones(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
     // The outer condition spares a row that a concurrent event has just revived.
     let sql = "DELETE FROM sink_resources WHERE expires_at < $1 \
                AND (zone_id, handler, resource_type, resource_id) IN \
@@ -58,7 +59,7 @@ pub(crate) async fn purge_tombstones(tx: &mut dyn Tx, now: Timestamp, limit: u32
 }
 
 /// Returns the name and type of each recordset in which a resource claims records.
-pub(crate) async fn claimed_sets(
+pub async fn claimed_sets(
     tx: &mut dyn Tx,
     zone: ZoneId,
     Resource { handler, kind, id }: &Resource,
@@ -77,7 +78,7 @@ pub(crate) async fn claimed_sets(
 }
 
 /// Returns all claims on a recordset.
-pub(crate) async fn claims(tx: &mut dyn Tx, set: RecordsetId) -> Result<Vec<Claim>, StoreError> {
+pub async fn claims(tx: &mut dyn Tx, set: RecordsetId) -> Result<Vec<Claim>, StoreError> {
     let sql = "SELECT plugin, resource_type, resource_id, data FROM managed_records WHERE recordset_id = $1";
     let read = |mut row: Row| {
         let (handler, kind, id) = (row.text("plugin")?, row.text("resource_type")?, row.text("resource_id")?);
@@ -87,7 +88,7 @@ pub(crate) async fn claims(tx: &mut dyn Tx, set: RecordsetId) -> Result<Vec<Clai
 }
 
 /// Replaces a resource's claims on a recordset.
-pub(crate) async fn set_claims(
+pub async fn set_claims(
     tx: &mut dyn Tx,
     set: RecordsetId,
     Resource { handler, kind, id }: &Resource,

@@ -3,18 +3,19 @@
 //! Invariants: the locks on the pools, the names and (if it has a zone quota) the project are taken before the reads
 //! and held until the transaction ends. The quota itself is read before locking.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ProjectId};
+use ordain_domain::pool::Pool;
+use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+
 use super::locks;
 use super::tree::{self, Around};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::pool::Pool;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::admin::{blacklists, quotas, tlds};
-use crate::store::repo::identity::{self, Identity};
-use crate::store::repo::pools;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::admin::{blacklists, quotas, tlds};
+use crate::repo::identity::{self, Identity};
+use crate::repo::pools;
 
 /// The zones that a project wants to create.
 #[derive(Debug, Clone, Copy)]
@@ -46,7 +47,7 @@ pub struct CreateContext {
 
 /// Loads the create context for each name, and the database's identity, which tells whether it was just restored. With
 /// `take_locks`, the result stays valid until the transaction ends, and the call can fail with a lock timeout.
-pub(crate) async fn load_create_contexts_and_identity(
+pub async fn load_create_contexts_and_identity(
     tx: &mut dyn Tx,
     request: CreateRequest<'_>,
     take_locks: bool,

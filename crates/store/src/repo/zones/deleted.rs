@@ -4,21 +4,22 @@
 //! - Catalog zones and the rows of unfinished imports are never returned.
 //! - A zone is undeleted under the lock of its row, which [`super::empty`] also takes.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{Page, PageRequest, Scope};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::deleted::{Contents, DeletedZone};
+
 use super::super::list::{List, owned};
 use super::NEXT_FEED_POSITION;
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{Page, PageRequest, Scope};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::deleted::{Contents, DeletedZone};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::zone_problems;
-use crate::store::row::Row;
-use crate::store::table::statement;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::zone_problems;
+use crate::row::Row;
+use crate::table::statement;
+use crate::value::args;
 
 /// Selects the zones that a project has created. A hidden zone has no name key.
 const OF_A_PROJECT: &str = " AND z.name_key <> '' AND z.kind <> 'CATALOG' AND z.project_id IS NOT NULL";
@@ -27,19 +28,19 @@ const GET: &str = statement!("SELECT ", COLUMNS, " FROM ", FROM, " WHERE z.id = 
 const MAX_SAME_NAME_ZONES: u32 = 100;
 
 /// Returns a zone whether or not it is deleted.
-pub(crate) async fn get(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
+pub async fn get(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
     tx.row(GET, args![id]).await?.map(row::zone).transpose()
 }
 
 /// Like [`get`], but locks the zone until the transaction ends.
-pub(crate) async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
+pub async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
     let sql = [GET, tx.dialect().for_update()].concat();
     tx.row(sql, args![id]).await?.map(row::zone).transpose()
 }
 
 /// Returns a page of the deleted zones in `scope` whose purge has not begun, ordered by name. That order keeps a marker
 /// valid after its zone is undeleted or purged.
-pub(crate) async fn find(
+pub async fn find(
     tx: &mut dyn Tx,
     scope: &Scope,
     name: Option<&str>,
@@ -59,7 +60,7 @@ pub(crate) async fn find(
 }
 
 /// Measures a zone's stored recordsets.
-pub(crate) async fn contents(tx: &mut dyn Tx, zone: ZoneId) -> Result<Contents, StoreError> {
+pub async fn contents(tx: &mut dyn Tx, zone: ZoneId) -> Result<Contents, StoreError> {
     let sql = format!(
         "SELECT count(*) AS n, COALESCE(MAX(CASE WHEN NOT r.managed THEN (SELECT count(*) FROM {}) END), 0) AS largest \
          FROM recordsets r WHERE r.zone_id = $1",
@@ -70,10 +71,7 @@ pub(crate) async fn contents(tx: &mut dyn Tx, zone: ZoneId) -> Result<Contents, 
 }
 
 /// Returns the serials of the newest other zones of this name, live or deleted, in any pool.
-pub(crate) async fn serials_of_same_name_zones(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-) -> Result<Vec<Serial>, StoreError> {
+pub async fn serials_of_same_name_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Serial>, StoreError> {
     let sql = "SELECT serial FROM zones WHERE name_key = $1 AND id <> $2 ORDER BY created_at DESC LIMIT $3";
     let rows = tx.rows(sql, args![zone.name.key(), zone.id, MAX_SAME_NAME_ZONES]).await?;
     rows.into_iter().map(|mut row| row.number("serial").map(Serial::new)).collect()
@@ -81,9 +79,9 @@ pub(crate) async fn serials_of_same_name_zones(
 
 /// Whether any zone contains `name`, counting the deleted ones that are not purged yet.
 #[cfg(feature = "testing")]
-pub(crate) async fn any_contains(
+pub async fn any_contains(
     tx: &mut dyn Tx,
-    name: &crate::domain::dns::name::Name,
+    name: &ordain_domain::dns::name::Name,
 ) -> Result<bool, StoreError> {
     let apexes = Vec::from_iter([name.clone()].into_iter().chain(name.ancestors()));
     for apex in apexes {
@@ -99,7 +97,7 @@ pub(crate) async fn any_contains(
 ///
 /// # Errors
 /// [`super::NAME_TAKEN`] if the pool has a zone with that name, [`StoreError::Retry`] if the zone is not deleted.
-pub(crate) async fn undelete(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
+pub async fn undelete(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2 AND project_id <> $1";
     tx.run(sql, args![zone.project_id.as_ref(), zone.id]).await?;
     let sql = "DELETE FROM zone_transfer_requests WHERE zone_id = $1 AND status = 'ACTIVE'";

@@ -2,19 +2,20 @@
 //!
 //! Invariant: a row changes only under the lock of its zone, and exists only while it has names.
 
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::extra_ns::ExtraNs;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::{args, json};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::extra_ns::ExtraNs;
 
-pub(crate) async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<ExtraNs, StoreError> {
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::{args, json};
+
+pub async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<ExtraNs, StoreError> {
     let sql = "SELECT hosts, old_copies_until FROM zone_extra_ns WHERE zone_id = $1";
     let Some(mut row) = tx.row(sql, args![zone]).await? else { return Ok(ExtraNs::default()) };
     Ok(ExtraNs { hosts: row.json("hosts")?, old_copies_until: row.time("old_copies_until")? })
 }
 
-pub(crate) async fn put(tx: &mut dyn Tx, zone: ZoneId, extra: &ExtraNs) -> Result<(), StoreError> {
+pub async fn put(tx: &mut dyn Tx, zone: ZoneId, extra: &ExtraNs) -> Result<(), StoreError> {
     if extra.hosts.is_empty() {
         return tx.run("DELETE FROM zone_extra_ns WHERE zone_id = $1", args![zone]).await.map(drop);
     }

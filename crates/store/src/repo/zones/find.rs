@@ -2,24 +2,25 @@
 //!
 //! Invariants: a zone shared with the caller's project is listed once, like the project's own zones.
 
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, Scope, ZoneFilter, ZoneSortKey};
+use ordain_domain::zone::Zone;
+
 use super::super::list::counts::Counts;
 use super::super::list::indexed::IndexedList;
 use super::super::list::range::{self, Candidates, Part, Range, ZONES_BY_ID, ZONES_BY_NAME, lookup};
 use super::super::list::{List, owned};
 use super::super::{Effort, ListError};
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::page::{Page, PageRequest, Scope, ZoneFilter, ZoneSortKey};
-use crate::domain::zone::Zone;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::sql::{Query, is_exact, name_has_prefix};
-use crate::store::value::Value;
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::sql::{Query, is_exact, name_has_prefix};
+use crate::value::Value;
 
 /// The condition of the indexes for lists. Every name satisfies it; V0016 says why it is there.
-pub(in crate::store::repo) const LISTED: &str = " AND z.deleted = '0' AND z.name <> ''";
+pub(in crate::repo) const LISTED: &str = " AND z.deleted = '0' AND z.name <> ''";
 /// Selects the zones that are not ACTIVE as one index range: every other status sorts after it.
-pub(in crate::store::repo) const NOT_ACTIVE: &str = " AND z.status > 'ACTIVE'";
+pub(in crate::repo) const NOT_ACTIVE: &str = " AND z.status > 'ACTIVE'";
 
 /// Returns a page of the zones visible in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown or
 /// invisible marker.
@@ -33,7 +34,7 @@ pub async fn find(
 }
 
 /// Like [`find`], with a limit on the effort.
-pub(crate) async fn list(
+pub async fn list(
     tx: &mut dyn Tx,
     scope: &Scope,
     filter: &ZoneFilter,
@@ -94,7 +95,7 @@ pub(crate) async fn list(
 }
 
 /// Like [`list`], as if only the zones `ids` existed.
-pub(crate) async fn list_among(
+pub async fn list_among(
     tx: &mut dyn Tx,
     ids: &[ZoneId],
     scope: &Scope,

@@ -4,14 +4,15 @@
 //! not purged, and does not reserve its name. [`reveal`] makes it a zone atomically, and [`discard`] makes it
 //! purgeable.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+
 use super::{insert, insert_query};
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::table::Table;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::table::Table;
+use crate::value::args;
 
 /// Inserts a hidden zone. Violates [`super::NAME_TAKEN`] if the pool has a zone with that name.
 pub async fn hide(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {

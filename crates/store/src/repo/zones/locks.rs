@@ -19,13 +19,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
-use crate::store::driver::{Dialect, Tx};
-use crate::store::error::StoreError;
-use crate::store::repo::BoundQuery;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
+
+use crate::driver::{Dialect, Tx};
+use crate::error::StoreError;
+use crate::repo::BoundQuery;
+use crate::sql::Query;
+use crate::value::args;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum LockMode {
@@ -85,7 +86,7 @@ pub(crate) async fn lock_secret_keys(tx: &mut dyn Tx) -> Result<(), StoreError> 
 }
 
 /// Serializes the counting of a project's tokens.
-pub(crate) async fn lock_tokens(tx: &mut dyn Tx, project: &ProjectId) -> Result<(), StoreError> {
+pub async fn lock_tokens(tx: &mut dyn Tx, project: &ProjectId) -> Result<(), StoreError> {
     acquire(tx, &[(key("tokens", project.as_str()), LockMode::Exclusive)]).await
 }
 
@@ -121,7 +122,7 @@ fn key(kind: &str, id: &str) -> i64 {
 }
 
 /// Makes the rest of the transaction fail as unavailable if it waits longer for a lock. SQLite has no such waits.
-pub(crate) async fn limit_lock_waits(tx: &mut dyn Tx, limit: Duration) -> Result<(), StoreError> {
+pub async fn limit_lock_waits(tx: &mut dyn Tx, limit: Duration) -> Result<(), StoreError> {
     if tx.dialect() == Dialect::Postgres {
         // Zero would mean no limit.
         let millis = limit.as_millis().max(1).to_string();

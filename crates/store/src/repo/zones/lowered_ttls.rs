@@ -1,4 +1,4 @@
-//! Remembers the [TTLs that zones have lowered](crate::domain::dnssec::lowered_ttl), whether they are signed or not.
+//! Remembers the [TTLs that zones have lowered](ordain_domain::dnssec::lowered_ttl), whether they are signed or not.
 //!
 //! Invariants:
 //! - A change that lowers no such TTL costs no statement.
@@ -7,17 +7,18 @@
 
 use std::time::Duration;
 
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dnssec::schedule::MAX_CACHE_SECONDS;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dnssec::schedule::MAX_CACHE_SECONDS;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// Records that the newest generation of a locked zone has taken `ttl` away.
-pub(crate) async fn remember(tx: &mut dyn Tx, zone: &Zone, ttl: Option<Ttl>) -> Result<(), StoreError> {
+pub async fn remember(tx: &mut dyn Tx, zone: &Zone, ttl: Option<Ttl>) -> Result<(), StoreError> {
     let Some(ttl) = ttl else { return Ok(()) };
     let sql = "INSERT INTO lowered_ttls (zone_id, ttl, generation, cached_until) VALUES ($1, $2, $3, 0) \
                ON CONFLICT (zone_id) DO UPDATE SET generation = excluded.generation, \
@@ -26,7 +27,7 @@ pub(crate) async fn remember(tx: &mut dyn Tx, zone: &Zone, ttl: Option<Ttl>) -> 
 }
 
 /// The seconds for which caches may still use a lowered TTL, if all name servers have the zone's changes at `now`.
-pub(crate) async fn remaining(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<u32, StoreError> {
+pub async fn remaining(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<u32, StoreError> {
     let sql = "SELECT ttl, cached_until FROM lowered_ttls WHERE zone_id = $1";
     let Some(mut row) = tx.row(sql, args![zone]).await? else { return Ok(0) };
     let left = row.time("cached_until")?.since(now).as_micros().div_ceil(Duration::from_secs(1).as_micros());
@@ -37,7 +38,7 @@ pub(crate) async fn remaining(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> 
 
 /// Starts the time of the TTLs that no name server gives out any longer, for up to `limit` zones, and forgets those
 /// that have run out. Skips the rows that a writer has locked.
-pub(crate) async fn age(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<(), StoreError> {
+pub async fn age(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<(), StoreError> {
     // The locking clause names the alias z.
     let lock = tx.dialect().for_update_if_free();
     let start = format!(

@@ -8,24 +8,24 @@
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
 use uuid::Uuid;
 
 use super::super::shards;
 use super::NEXT_FEED_POSITION;
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::generation::Generation;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::published::WITHHELD;
-use crate::store::sql::Query;
-use crate::store::table::statement;
-use crate::store::value::args;
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::published::WITHHELD;
+use crate::sql::Query;
+use crate::table::statement;
+use crate::value::args;
 
 /// Zones per locking query.
 const MAX_LOCKED_AT_ONCE: usize = 1024;
@@ -84,7 +84,7 @@ pub async fn schedule(
 const SCHEDULE: &str = "UPDATE zones SET attempts = $1, next_attempt_at = $2 WHERE id = $3";
 
 /// Like [`schedule`] for several zones, without waiting for a lock. Returns those that it skipped.
-pub(crate) async fn schedule_free(
+pub async fn schedule_free(
     tx: &mut dyn Tx,
     zones: &[(ZoneId, u32, Timestamp)],
 ) -> Result<Vec<(ZoneId, u32, Timestamp)>, StoreError> {
@@ -116,7 +116,7 @@ pub struct Published {
     pub pool_id: PoolId,
     /// The currently published serial.
     pub serial: Serial,
-    /// The zone is deleted or [withheld](crate::store::repo::published::PublishedZone::withheld).
+    /// The zone is deleted or [withheld](crate::repo::published::PublishedZone::withheld).
     pub withdrawn: bool,
     /// The zone is withheld only until the next transfer from its masters, or until it is signed.
     pub missing: bool,
@@ -129,7 +129,7 @@ pub struct Published {
 /// should overlap their reads.
 ///
 /// Also returns each entry's published generation. That of a secondary zone can change under the same serial.
-pub(crate) async fn feed_page(
+pub async fn feed_page(
     tx: &mut dyn Tx,
     position: i64,
     zone: ZoneId,
@@ -142,7 +142,7 @@ pub(crate) async fn feed_page(
          FROM zones WHERE feed_at >= $1 AND (feed_at > $1 OR id > $2) AND (deleted = '0' OR deleted_at IS NOT NULL) \
          ORDER BY feed_at, id LIMIT $3"
     );
-    let published = |mut row: crate::store::Row| {
+    let published = |mut row: crate::Row| {
         let entry = Published {
             id: row.id("id")?,
             name: row.name("name")?,

@@ -27,58 +27,58 @@
 
 mod audit;
 mod create_context;
-pub(crate) mod deleted;
-pub(crate) mod extra_ns;
+pub mod deleted;
+pub mod extra_ns;
 mod feed;
 mod find;
 mod hidden;
 mod locks;
-pub(crate) mod lowered_ttls;
+pub mod lowered_ttls;
 mod maintenance;
-pub(crate) mod make_primary;
-pub(crate) mod parent_verdicts;
-pub(crate) mod powerdns;
+pub mod make_primary;
+pub mod parent_verdicts;
+pub mod powerdns;
 mod row;
 mod tree;
-pub(crate) mod update_keys;
-pub(crate) mod usage;
+pub mod update_keys;
+pub mod usage;
 
-pub(crate) use self::audit::{last_published, propagate_again, recent_audit_page};
-pub(crate) use self::create_context::load_create_contexts_and_identity;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::page::Scope;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::Zone;
+
+pub use self::audit::{last_published, propagate_again, recent_audit_page};
+pub use self::create_context::load_create_contexts_and_identity;
 pub use self::create_context::{CreateContext, CreateRequest};
-pub(crate) use self::feed::feed_end;
+pub use self::feed::feed_end;
 pub use self::find::find;
+pub(super) use self::find::{LISTED, NOT_ACTIVE};
+pub use self::find::{list, list_among};
 pub use self::hidden::{discard, hide, reveal};
+pub(crate) use self::locks::lock_secret_keys;
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
-pub(crate) use self::locks::{limit_lock_waits, lock_secret_keys, lock_tokens};
+pub use self::locks::{limit_lock_waits, lock_tokens};
 pub use self::maintenance::{
     Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, purge, purgeable,
     schedule,
 };
-pub(crate) use self::maintenance::{feed_page, schedule_free};
+pub use self::maintenance::{feed_page, schedule_free};
+use self::row::FROM;
+pub(super) use self::row::{COLUMNS, read as read_from, zone as read};
 pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
 };
-pub(crate) use self::tree::{ancestors_of_all, enclosing};
-
-pub(super) use self::find::{LISTED, NOT_ACTIVE};
-pub(crate) use self::find::{list, list_among};
-pub(super) use self::row::{COLUMNS, read as read_from, zone as read};
-
-use self::row::FROM;
+pub use self::tree::{ancestors_of_all, enclosing};
 use super::BoundQuery;
 use super::ownership::shares;
 use super::versions::WITHOUT_IXFR;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::list::counts;
-use crate::store::sql::{Query, statement_chunks};
-use crate::store::table::{Table, statement};
-use crate::store::value::{Value, args};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::list::counts;
+use crate::sql::{Query, statement_chunks};
+use crate::table::{Table, statement};
+use crate::value::{Value, args};
 
 /// The unique constraint on zone name and pool.
 pub const NAME_TAKEN: &str = "zones_name_key_pool_id_deleted";
@@ -374,7 +374,7 @@ fn count_query(project: &ProjectId, max: u32) -> BoundQuery {
 }
 
 /// The live zones that are PENDING, for a test that skips time.
-pub(crate) async fn pending(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
+pub async fn pending(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
     let sql = "SELECT id FROM zones WHERE deleted = '0' AND status = 'PENDING'";
     tx.rows(sql, Vec::new()).await?.into_iter().map(|mut row| row.id("id")).collect()
 }

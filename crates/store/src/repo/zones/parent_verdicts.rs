@@ -2,22 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::parent::{LastVerdict, Problem, State};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::parent::{LastVerdict, Problem, State};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// Maximum ids per statement.
 const BATCH_SIZE: usize = 512;
 
-pub(crate) async fn get_all(
-    tx: &mut dyn Tx,
-    zones: &[ZoneId],
-) -> Result<BTreeMap<ZoneId, LastVerdict>, StoreError> {
+pub async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<BTreeMap<ZoneId, LastVerdict>, StoreError> {
     let mut found = BTreeMap::new();
     for zones in zones.chunks(BATCH_SIZE) {
         let mut query = Query::new(
@@ -38,7 +36,7 @@ pub(crate) async fn get_all(
 }
 
 /// Replaces a zone's verdict. If that has a problem, [`with_warning`] returns the zone until `warn_until`.
-pub(crate) async fn put(
+pub async fn put(
     tx: &mut dyn Tx,
     zone: ZoneId,
     last: &LastVerdict,
@@ -55,7 +53,7 @@ pub(crate) async fn put(
 }
 
 /// The names of up to `limit` served zones that have one of these problems. It reads no row of a healthy zone.
-pub(crate) async fn with_warning(
+pub async fn with_warning(
     tx: &mut dyn Tx,
     problems: &[Problem],
     now: Timestamp,
@@ -72,7 +70,7 @@ pub(crate) async fn with_warning(
 }
 
 /// The closest zone that contains `name` and was last found delegated here. It may be deleted, but not purged.
-pub(crate) async fn delegated_around(tx: &mut dyn Tx, name: &Name) -> Result<Option<Name>, StoreError> {
+pub async fn delegated_around(tx: &mut dyn Tx, name: &Name) -> Result<Option<Name>, StoreError> {
     let keys = name.ancestors().map(|above| above.key()).chain([name.key()]);
     // CROSS JOIN makes SQLite start from the zones.
     let mut query = Query::new(

@@ -2,19 +2,17 @@
 
 use std::collections::HashMap;
 
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::powerdns::EchoedFields;
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::powerdns::EchoedFields;
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// The fields of those of these zones that have any.
-pub(crate) async fn get_all(
-    tx: &mut dyn Tx,
-    zones: &[ZoneId],
-) -> Result<HashMap<ZoneId, EchoedFields>, StoreError> {
+pub async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<HashMap<ZoneId, EchoedFields>, StoreError> {
     let mut query = Query::new(
         "SELECT zone_id, is_master, account, catalog, soa_edit_api FROM powerdns_zones WHERE zone_id IN ",
     );
@@ -23,7 +21,7 @@ pub(crate) async fn get_all(
 }
 
 /// Saves the fields of a locked zone.
-pub(crate) async fn put(tx: &mut dyn Tx, zone: ZoneId, fields: EchoedFields) -> Result<(), StoreError> {
+pub async fn put(tx: &mut dyn Tx, zone: ZoneId, fields: EchoedFields) -> Result<(), StoreError> {
     let sql = "INSERT INTO powerdns_zones (zone_id, is_master, account, catalog, soa_edit_api) \
                VALUES ($1, $2, $3, $4, $5) ON CONFLICT (zone_id) DO UPDATE SET is_master = excluded.is_master, \
                account = excluded.account, catalog = excluded.catalog, soa_edit_api = excluded.soa_edit_api";

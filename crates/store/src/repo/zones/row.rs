@@ -1,12 +1,13 @@
 //! The columns of a zone.
 
-use crate::domain::service::periodic::shard::Shard;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::status::Progress;
-use crate::domain::zone::{SoaTimers, Zone};
-use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::table::{Table, columns};
+use ordain_domain::service::periodic::shard::Shard;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::status::Progress;
+use ordain_domain::zone::{SoaTimers, Zone};
+
+use crate::error::StoreError;
+use crate::row::Row;
+use crate::table::{Table, columns};
 
 // Statements set `feed_at`, `deleted` and `deleted_at` themselves.
 columns! {
@@ -40,13 +41,13 @@ columns! {
 pub(super) const FROM: &str = Zone::FROM;
 
 /// The columns that [`zone`] decodes.
-pub(in crate::store::repo) const COLUMNS: &str = Zone::COLUMNS;
+pub(in crate::repo) const COLUMNS: &str = Zone::COLUMNS;
 
-pub(in crate::store::repo) fn zone(mut row: Row) -> Result<Zone, StoreError> {
+pub(in crate::repo) fn zone(mut row: Row) -> Result<Zone, StoreError> {
     read(&mut row)
 }
 
 /// Like [`zone`], but leaves the row for reading further columns.
-pub(in crate::store::repo) fn read(row: &mut Row) -> Result<Zone, StoreError> {
+pub(in crate::repo) fn read(row: &mut Row) -> Result<Zone, StoreError> {
     Zone::decode(row, ())
 }

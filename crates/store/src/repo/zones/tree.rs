@@ -5,18 +5,19 @@
 
 use std::collections::BTreeSet;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::{Zone, ZoneKind};
+
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::{BoundQuery, QueryResults};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::value::{Value, args};
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::{BoundQuery, QueryResults};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::value::{Value, args};
 
 /// Rows per query when scanning descendants, after the first one has been found.
 const BATCH_SIZE: usize = 100;
@@ -100,13 +101,13 @@ pub async fn ancestors(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreE
 }
 
 /// Returns the zones at and above this name, in all pools, nearest first and then oldest first.
-pub(crate) async fn enclosing(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreError> {
+pub async fn enclosing(tx: &mut dyn Tx, name: &Name) -> Result<Vec<Zone>, StoreError> {
     let (sql, args) = named_query(name.ancestors().map(|name| name.key()).chain([name.key()]));
     read_all(tx.rows(sql, args).await?)
 }
 
 /// Like [`ancestors`], for the zones above any of `names`.
-pub(crate) async fn ancestors_of_all(tx: &mut dyn Tx, names: Vec<&Name>) -> Result<Vec<Zone>, StoreError> {
+pub async fn ancestors_of_all(tx: &mut dyn Tx, names: Vec<&Name>) -> Result<Vec<Zone>, StoreError> {
     let keys: BTreeSet<String> = names.into_iter().flat_map(Name::ancestors).map(|name| name.key()).collect();
     let (sql, args) = named_query(keys);
     read_all(tx.rows(sql, args).await?)

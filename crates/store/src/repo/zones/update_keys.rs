@@ -8,22 +8,23 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::domain::auth::creator::Creator;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::TsigSecret;
-use crate::domain::ids::{UpdateKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest, Scope};
-use crate::domain::zone::Zone;
-use crate::domain::zone::update::key::{Grant, UpdateKey};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::repo::admin::secrets;
-use crate::store::repo::admin::stored_secrets::Kind;
-use crate::store::repo::list::{List, owned};
-use crate::store::row::Row;
-use crate::store::sql::Query;
-use crate::store::table::{Table, columns, statement};
-use crate::store::value::{Value, args, json};
+use ordain_domain::auth::creator::Creator;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigSecret;
+use ordain_domain::ids::{UpdateKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest, Scope};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::update::key::{Grant, UpdateKey};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::repo::admin::secrets;
+use crate::repo::admin::stored_secrets::Kind;
+use crate::repo::list::{List, owned};
+use crate::row::Row;
+use crate::sql::Query;
+use crate::table::{Table, columns, statement};
+use crate::value::{Value, args, json};
 
 columns! {
     UpdateKey in "update_keys" as "k";
@@ -48,10 +49,10 @@ const LISTED: &str = statement!(COLUMNS, ", z.name AS zone_name, ", CREATOR);
 const KEPT: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id";
 const FROM: &str = statement!(KEPT, " AND z.deleted = '0' AND z.action <> 'DELETE'");
 /// The unique constraint on zone and key name.
-pub(crate) const TAKEN: &str = "update_keys_zone_id_name_key";
+pub const TAKEN: &str = "update_keys_zone_id_name_key";
 
 /// Inserts a key. Violates [`TAKEN`] if the zone has one whose name differs only in case or the final dot.
-pub(crate) async fn insert(
+pub async fn insert(
     tx: &mut dyn Tx,
     key: &UpdateKey,
     secret: &TsigSecret,
@@ -61,12 +62,12 @@ pub(crate) async fn insert(
     tx.run(UpdateKey::INSERT, key.values((encrypted, creator.clone()))?).await.map(drop)
 }
 
-pub(crate) async fn count(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+pub async fn count(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     tx.count(format!("SELECT count(*) AS n FROM {FROM} WHERE k.zone_id = $1"), args![zone]).await
 }
 
 /// Returns those of the keys that belong to the zone.
-pub(crate) async fn get_all(
+pub async fn get_all(
     tx: &mut dyn Tx,
     zone: ZoneId,
     ids: impl IntoIterator<Item = UpdateKeyId> + Send,
@@ -77,7 +78,7 @@ pub(crate) async fn get_all(
 }
 
 /// Returns a key of the zone, even if that is deleted.
-pub(crate) async fn get_kept(
+pub async fn get_kept(
     tx: &mut dyn Tx,
     zone: ZoneId,
     id: UpdateKeyId,
@@ -87,7 +88,7 @@ pub(crate) async fn get_kept(
 }
 
 /// Returns the creators of those of the keys that belong to the zone.
-pub(crate) async fn creators(
+pub async fn creators(
     tx: &mut dyn Tx,
     zone: ZoneId,
     ids: &[UpdateKeyId],
@@ -99,7 +100,7 @@ pub(crate) async fn creators(
 }
 
 /// Returns a key with its secret.
-pub(crate) async fn with_secret(
+pub async fn with_secret(
     tx: &mut dyn Tx,
     id: UpdateKeyId,
 ) -> Result<Option<(UpdateKey, TsigSecret)>, StoreError> {
@@ -109,7 +110,7 @@ pub(crate) async fn with_secret(
 
 /// Returns the keys called `key_name` of all zones that enclose `name`, with their zones' names and their secrets,
 /// the closest zone first. A key that cannot be decrypted is logged and skipped.
-pub(crate) async fn enclosing(
+pub async fn enclosing(
     tx: &mut dyn Tx,
     key_name: &Name,
     name: &Name,
@@ -132,7 +133,7 @@ pub(crate) async fn enclosing(
 }
 
 /// True if another zone with the name of `zone` has a key with this name and secret.
-pub(crate) async fn same_name_zone_has(
+pub async fn same_name_zone_has(
     tx: &mut dyn Tx,
     zone: &Zone,
     key_name: &str,
@@ -147,7 +148,7 @@ pub(crate) async fn same_name_zone_has(
 }
 
 /// Deletes those keys of an undeleted zone that another zone of its name has got since.
-pub(crate) async fn delete_ambiguous(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+pub async fn delete_ambiguous(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
     let sql = format!("SELECT {COLUMNS}, k.secret FROM {FROM} WHERE k.zone_id = $1");
     for row in tx.rows(sql, args![zone.id]).await? {
         if let Ok((key, secret)) = read_with_secret(tx, row)
@@ -195,7 +196,7 @@ pub(crate) async fn with_copies(
 }
 
 /// Returns a page of the zone's keys. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
-pub(crate) async fn find(
+pub async fn find(
     tx: &mut dyn Tx,
     zone: ZoneId,
     name: Option<&str>,
@@ -214,7 +215,7 @@ pub(crate) async fn find(
 }
 
 /// Returns a page of the keys in `scope`, with their zones' names and their creators.
-pub(crate) async fn find_all(
+pub async fn find_all(
     tx: &mut dyn Tx,
     scope: &Scope,
     with_deleted_zones: bool,
@@ -237,16 +238,16 @@ const fn sort_column(key: NamedSortKey) -> &'static str {
     }
 }
 
-pub(crate) async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
+pub async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
     tx.defer("DELETE FROM update_keys WHERE id = $1", args![id]).await
 }
 
-pub(crate) async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+pub async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     tx.defer("DELETE FROM update_keys WHERE zone_id = $1", args![zone]).await
 }
 
 /// The form in which key names are compared.
-pub(crate) fn name_key(name: &str) -> String {
+pub fn name_key(name: &str) -> String {
     name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
 }
 

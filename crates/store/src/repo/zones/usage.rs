@@ -1,15 +1,16 @@
 //! What a project's zones use of its quotas. Each statement reads all of the project's zone rows.
 
-use crate::domain::ids::ProjectId;
-use crate::domain::tenancy::quota::{Usage, ZoneUsage};
-use crate::store::driver::Tx;
-use crate::store::error::StoreError;
-use crate::store::value::args;
+use ordain_domain::ids::ProjectId;
+use ordain_domain::tenancy::quota::{Usage, ZoneUsage};
+
+use crate::driver::Tx;
+use crate::error::StoreError;
+use crate::value::args;
 
 /// The quotas on a zone's content do not limit what a secondary zone transfers.
 const PRIMARY: &str = " AND z.kind = 'PRIMARY'";
 
-pub(crate) async fn of_project(tx: &mut dyn Tx, project: &ProjectId) -> Result<Usage, StoreError> {
+pub async fn of_project(tx: &mut dyn Tx, project: &ProjectId) -> Result<Usage, StoreError> {
     Ok(Usage {
         zones: super::count_for_project(tx, project, u32::MAX).await?,
         recordsets: largest(tx, project, "recordset_count", PRIMARY).await?,

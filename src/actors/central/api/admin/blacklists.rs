@@ -1,11 +1,11 @@
 //! Blacklist messages. A blacklist entry is a pattern of forbidden zone names.
 
+use ordain_domain::ids::BlacklistId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::BlacklistId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{PoolId, ProjectId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::pool::Pool;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::pool::Pool;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -1,10 +1,10 @@
 //! Messages for project quotas.
 
+use ordain_domain::ids::ProjectId;
+use ordain_domain::tenancy::quota::{Quotas, Resource};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::ProjectId;
-use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::rpcs;
 
 rpcs! { Central;

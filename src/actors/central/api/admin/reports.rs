@@ -1,10 +1,10 @@
 //! Messages for the admin usage reports.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ProjectId;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -1,9 +1,9 @@
 //! The pools, for `ordain doctor` on a host without database credentials. Only services may send this message.
 
+use ordain_domain::pool::survey::PoolSurvey;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::pool::survey::PoolSurvey;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;

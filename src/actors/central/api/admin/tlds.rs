@@ -1,11 +1,11 @@
 //! Messages for the top-level domains under which zones may be created.
 
+use ordain_domain::ids::TldId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::tenancy::tld::{Tld, TldChanges};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::TldId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tenancy::tld::{Tld, TldChanges};
 use crate::rpcs;
 
 rpcs! { Central;

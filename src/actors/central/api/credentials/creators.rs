@@ -1,16 +1,16 @@
 //! Messages that create tokens and update keys, and that record and return who made them.
 
+use ordain_domain::auth::api_token::ApiToken;
+use ordain_domain::auth::creator::Creator;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::tsig_key::TsigSecret;
+use ordain_domain::ids::{StaticTokenId, UpdateKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::zone::update::key::{Grant, UpdateKey};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::tokens::{CreateToken, IssueSignInToken};
-use crate::domain::auth::api_token::ApiToken;
-use crate::domain::auth::creator::Creator;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::TsigSecret;
-use crate::domain::ids::{StaticTokenId, UpdateKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -1,9 +1,9 @@
 //! Lookup of static API tokens issued by operators.
 
+use ordain_domain::auth::static_token::{StaticToken, TokenHash};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::rpcs;
 
 rpcs! { Central;

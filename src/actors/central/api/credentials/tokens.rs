@@ -2,15 +2,15 @@
 //!
 //! Invariants: the API generates each secret with `SecretToken::for_api`, and sends only its hash.
 
+use ordain_domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
+use ordain_domain::auth::made_key::MadeKey;
+use ordain_domain::auth::static_token::TokenHash;
+use ordain_domain::ids::{ProjectId, StaticTokenId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
-use crate::domain::auth::made_key::MadeKey;
-use crate::domain::auth::static_token::TokenHash;
-use crate::domain::ids::{ProjectId, StaticTokenId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::time::Timestamp;
 use crate::rpcs;
 use crate::transport::Open;
 

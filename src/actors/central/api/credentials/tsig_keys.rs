@@ -1,12 +1,12 @@
 //! TSIG key messages.
 
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
+use ordain_domain::ids::TsigKeyId;
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Central;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
-use crate::domain::ids::TsigKeyId;
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::rpcs;
 
 rpcs! { Central;

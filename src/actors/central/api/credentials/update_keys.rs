@@ -1,13 +1,13 @@
 //! Messages for using one TSIG key in several zones, and for bringing an update key from another server.
 
+use ordain_domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigSecret};
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::zone::update::key::Grant;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::creators::NewUpdateKey;
 use super::tsig_keys::CreateTsigKey;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigSecret};
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::zone::update::key::Grant;
 use crate::rpcs;
 use crate::transport::Open;
 

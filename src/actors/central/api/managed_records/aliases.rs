@@ -1,13 +1,13 @@
 //! Messages for the lookups of ALIAS targets. Only other services may send them.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::RecordsetId;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::zone::alias::refresh::{Lookup, Status};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::RecordsetId;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::zone::alias::refresh::{Lookup, Status};
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;

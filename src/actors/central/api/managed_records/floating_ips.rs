@@ -2,13 +2,13 @@
 //!
 //! The sender queries the network service with the client's token and passes the result to central.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::FloatingIpId;
+use ordain_domain::zone::floating_ip::{FloatingIp, Ptr};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::FloatingIpId;
-use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::rpcs;
 
 rpcs! { Central;

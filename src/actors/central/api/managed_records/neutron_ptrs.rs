@@ -1,11 +1,11 @@
 //! The message that replaces the PTR record which Neutron wrote for a floating IP.
 
+use ordain_domain::ids::ProjectId;
+use ordain_domain::zone::floating_ip::Ptr;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::floating_ips::SetPtr;
-use crate::domain::ids::ProjectId;
-use crate::domain::zone::floating_ip::Ptr;
 use crate::rpcs;
 use crate::transport::Open;
 

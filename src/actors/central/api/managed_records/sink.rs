@@ -1,11 +1,11 @@
 //! The records of resources that sink handlers manage.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::sink::{Record, ResourceState};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::sink::{Record, ResourceState};
 use crate::rpcs;
 
 rpcs! { Central;

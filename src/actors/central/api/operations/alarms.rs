@@ -1,14 +1,14 @@
 //! Messages about failing name servers and about backups.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{TsigKeyId, ZoneId};
+use ordain_domain::pool::Nameserver;
+use ordain_domain::service::problems::alarm::{Failure, LastBackup};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{TsigKeyId, ZoneId};
-use crate::domain::pool::Nameserver;
-use crate::domain::service::problems::alarm::{Failure, LastBackup};
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -1,10 +1,10 @@
 //! Messages by which processes and operators check that the deployment agrees with itself.
 
+use ordain_domain::service::guards::database::{ProcessDatabase, Timeline};
+use ordain_domain::service::problems::finding::Finding;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::service::guards::database::{ProcessDatabase, Timeline};
-use crate::domain::service::problems::finding::Finding;
 use crate::rpcs;
 use crate::transport::Open;
 
@@ -16,7 +16,7 @@ rpcs! { @visibility pub(crate), Central;
 
 /// Returns which database the answering central uses. Only services may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DescribeDatabase;
+pub struct DescribeDatabase;
 
 /// Returns the deployment's problems, the gravest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,4 +24,4 @@ pub(crate) struct GetFindings;
 
 /// Returns the timeline of the answering central's database, if it has one. Only services may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GetTimeline;
+pub struct GetTimeline;

@@ -1,7 +1,7 @@
 //! Messages for running a deployment: heartbeats, alarms, fencing tokens, notifications and cleanup.
 
 pub(crate) mod alarms;
-pub(crate) mod deployment;
+pub mod deployment;
 pub mod inbox;
 pub mod leases;
 pub mod outbox;

@@ -1,10 +1,10 @@
 //! Messages for the notification outbox. The producer reads notifications, sends them, then deletes them.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::ZoneId;
-use crate::domain::service::periodic::shard_lease::ShardLease;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::ids::{InstanceId, ServiceStatusId};
+use ordain_domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
+use ordain_domain::service::instances::status::{Health, ServiceStatus};
+use ordain_domain::service::periodic::tick::Tick;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::{InstanceId, ServiceStatusId};
-use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::instances::status::{Health, ServiceStatus};
-use crate::domain::service::periodic::tick::Tick;
 use crate::rpcs;
 
 rpcs! { Central;

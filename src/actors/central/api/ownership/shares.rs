@@ -1,11 +1,11 @@
 //! Messages for sharing zones with other projects.
 
+use ordain_domain::ids::{ProjectId, ShareId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, PlainSortKey};
+use ordain_domain::tenancy::share::Share;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::{ProjectId, ShareId, ZoneId};
-use crate::domain::page::{Page, PageRequest, PlainSortKey};
-use crate::domain::tenancy::share::Share;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -1,11 +1,11 @@
 //! Messages for transferring zone ownership between projects.
 
+use ordain_domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, PlainSortKey};
+use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferKey, TransferRequest};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
-use crate::domain::page::{Page, PageRequest, PlainSortKey};
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey, TransferRequest};
 use crate::rpcs;
 
 rpcs! { Central;

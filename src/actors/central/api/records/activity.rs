@@ -1,12 +1,12 @@
 //! The messages for the changes of all of a caller's zones, and for changes by their origin.
 
+use ordain_domain::page::Page;
+use ordain_domain::zone::activity::{Changes, OriginFilter, Selection};
+use ordain_domain::zone::history::ZoneChange;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::changes::FindZoneChanges;
-use crate::domain::page::Page;
-use crate::domain::zone::activity::{Changes, OriginFilter, Selection};
-use crate::domain::zone::history::ZoneChange;
 use crate::rpcs;
 use crate::transport::Open;
 

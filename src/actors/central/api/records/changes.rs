@@ -1,13 +1,13 @@
 //! Messages for change sets, zone history and rollback.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Page;
+use ordain_domain::zone::changeset::{Applied, Item};
+use ordain_domain::zone::history::{ChangeFilter, ChangePage, ZoneChange};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::Page;
-use crate::domain::zone::changeset::{Applied, Item};
-use crate::domain::zone::history::{ChangeFilter, ChangePage, ZoneChange};
 use crate::rpcs;
 
 rpcs! { Central;

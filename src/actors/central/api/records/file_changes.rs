@@ -1,11 +1,11 @@
 //! The messages for the change sets that plans make: from a zone file, and to undo a change.
 
+use ordain_domain::zone::changeset::Applied;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::changes::ApplyChangeset;
-use crate::domain::zone::changeset::Applied;
-use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::{LaneKey, Message as _};
 

@@ -1,11 +1,11 @@
 //! Messages for lists: a lookup by a name that may be a wildcard name, and the cancellation of a search.
 
+use ordain_domain::page::Page;
+use ordain_domain::zone::recordset::Recordset;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::recordsets::FindRecordsets;
-use crate::domain::page::Page;
-use crate::domain::zone::recordset::Recordset;
 use crate::rpcs;
 
 /// The message of a search that is refused because of all projects' searches. The API repeats such a call.

@@ -1,19 +1,19 @@
 //! Messages for the PowerDNS API, which names zones instead of identifying them, and reads and writes them whole.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ZoneKind;
+use ordain_domain::zone::powerdns::patch::RrsetChange;
+use ordain_domain::zone::powerdns::{EchoedChanges, EchoedFields};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::actors::central::api::zones::CreateZone;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::ZoneKind;
-use crate::domain::zone::powerdns::patch::RrsetChange;
-use crate::domain::zone::powerdns::{EchoedChanges, EchoedFields};
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -1,14 +1,14 @@
 //! Recordset messages.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{RecordsetId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey};
+use ordain_domain::zone::recordset::{Recordset, RecordsetChanges};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey};
-use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
 use crate::rpcs;
 
 rpcs! { Central;

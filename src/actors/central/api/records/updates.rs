@@ -1,12 +1,12 @@
 //! Messages for dynamic updates (RFC 2136) and their keys.
 
+use ordain_domain::ids::{UpdateKeyId, ZoneId};
+use ordain_domain::page::{NamedSortKey, Page, PageRequest};
+use ordain_domain::zone::update::key::UpdateKey;
+use ordain_domain::zone::update::{Update, UpdateError};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::{UpdateKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::zone::update::key::UpdateKey;
-use crate::domain::zone::update::{Update, UpdateError};
 use crate::rpcs;
 
 rpcs! { Central;

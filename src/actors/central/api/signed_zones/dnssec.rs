@@ -1,14 +1,14 @@
 //! Messages for DNSSEC. None of them carries a private key.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 
 rpcs! { Central;

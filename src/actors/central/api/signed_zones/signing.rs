@@ -2,21 +2,21 @@
 //!
 //! Private keys travel only towards central, in [`Choices`].
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::Role;
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::dnssec::served::{Discrepancy, Expected};
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Nameserver;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::zone::task::Task;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::dnssec::{DnssecStatus, Observation};
 use crate::actors::central::api::imports::StartImport;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::Role;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::dnssec::served::{Discrepancy, Expected};
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Nameserver;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::zone::task::Task;
 use crate::rpcs;
 use crate::transport::Open;
 

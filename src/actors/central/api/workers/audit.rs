@@ -1,17 +1,17 @@
 //! The workers' comparison of zones with their name servers, and its repairs. Only services may send these messages.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dnssec::newer_copy::NewerCopy;
+use ordain_domain::dnssec::served::Expected;
+use ordain_domain::ids::{NameserverId, PoolId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::newer_copy::NewerCopy;
-use crate::domain::dnssec::served::Expected;
-use crate::domain::ids::{NameserverId, PoolId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::pool::threshold::Answer;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::time::Timestamp;
 use crate::rpcs;
 use crate::transport::Open;
 
@@ -85,7 +85,7 @@ pub(crate) struct FindUnknownZones(pub Vec<Name>);
 /// Asks for a new version that servers transfer whole: of a catalog that a server has not followed, of a new zone
 /// that a server had already, or of a restored zone that a server lacked. Central may decline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RenewSerial {
+pub struct RenewSerial {
     /// Zone ID.
     pub zone: ZoneId,
     /// What the name servers answered for the zone, if they were asked.
@@ -98,4 +98,4 @@ pub(crate) struct IsMigrated(pub ZoneId);
 
 /// Reports the servers whose serials of these zones are newer than the worker expects, with their DNSSEC keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReportNewerCopies(pub Vec<(ZoneId, Vec<NewerCopy>)>);
+pub struct ReportNewerCopies(pub Vec<(ZoneId, Vec<NewerCopy>)>);

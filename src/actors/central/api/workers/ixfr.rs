@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::rdata::RData;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::work::{RefreshOutcome, TransferredSoa};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -14,7 +14,7 @@ rpcs! { @visibility pub(crate), Central;
 /// Stores the reports that need not wait for a lock, and says of each whether it was stored. The sender repeats the
 /// others as [`ReportZone`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReportZones(pub Vec<ReportZone>);
+pub struct ReportZones(pub Vec<ReportZone>);
 
 /// Asks whether every running mdns accepts an announcement of several zones, as all do. Only 0.7.0 sends it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

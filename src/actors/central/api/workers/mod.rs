@@ -1,8 +1,8 @@
 //! Messages for the workers' jobs: publishing, propagation, audits and the refresh of secondary zones.
 
-pub(crate) mod audit;
+pub mod audit;
 pub mod ixfr;
-pub(crate) mod lists;
+pub mod lists;
 pub mod propagation;
 pub(crate) mod refresh;
 pub mod status;

@@ -1,18 +1,18 @@
 //! The state of a zone on each of its name servers, and the operators' overview of all zones.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{NameserverId, PoolId, ProjectId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::service::statistics::activity::ActivityStep;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::problem::Problem;
+use ordain_domain::zone::status::Status;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{NameserverId, PoolId, ProjectId, ZoneId};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::service::statistics::activity::ActivityStep;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::problem::Problem;
-use crate::domain::zone::status::Status;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use super::work::RefreshOutcome;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
 use crate::rpcs;
 
 /// The summary of failures whose cause only operators may see.

@@ -1,12 +1,12 @@
 //! Propagation reports from workers.
 
+use ordain_domain::ids::{NameserverId, ZoneId};
+use ordain_domain::pool::threshold::Answer;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::status::Outcome;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::status::Outcome;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -4,24 +4,24 @@
 
 use std::time::Duration;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::tsig_key::TsigKey;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{InstanceId, PoolId, ProjectId, TsigKeyId, ZoneId};
+use ordain_domain::pool::Pool;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::SoaTimers;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::status::Progress;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Central;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::tsig_key::TsigKey;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{InstanceId, PoolId, ProjectId, TsigKeyId, ZoneId};
-use crate::domain::pool::Pool;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::service::periodic::tick::Tick;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::SoaTimers;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::status::Progress;
 use crate::rpcs;
 use crate::transport::Fault;
 

@@ -1,12 +1,12 @@
 //! Messages for what an owner sets at a zone's apex: the SOA timers, and NS records beyond the pool's.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::SoaTimers;
+use ordain_domain::zone::timers::{TimerChanges, TimerLimits};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::SoaTimers;
-use crate::domain::zone::timers::{TimerChanges, TimerLimits};
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;
@@ -25,7 +25,7 @@ pub(crate) struct GetZoneSoa {
 
 /// Changes the SOA timers of a primary zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct UpdateZoneSoa {
+pub struct UpdateZoneSoa {
     /// Zone ID.
     pub zone_id: ZoneId,
     /// The timers to set.
@@ -49,7 +49,7 @@ pub(crate) struct UpdateZoneNs {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ZoneSoa {
+pub struct ZoneSoa {
     pub timers: SoaTimers,
     pub negative_ttl: u32,
     /// What the caller may set.

@@ -1,12 +1,12 @@
 //! Messages for zones that are deleted and not yet purged.
 
+use ordain_domain::ids::ZoneId;
+use ordain_domain::page::{Page, PageRequest};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::deleted::DeletedZone;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::ids::ZoneId;
-use crate::domain::page::{Page, PageRequest};
-use crate::domain::zone::Zone;
-use crate::domain::zone::deleted::DeletedZone;
 use crate::rpcs;
 
 rpcs! { @visibility pub(crate), Central;

@@ -1,11 +1,11 @@
 //! The message that makes a secondary zone primary.
 
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
 use crate::rpcs;
 use crate::transport::Open;
 

@@ -3,6 +3,12 @@
 //!
 //! A central of 0.7.0 knows only the plain messages, so `force` has messages of its own.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::move_in::Choices;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::parent::{LastVerdict, Verdict};
+use ordain_domain::zone::task::Task;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
@@ -10,12 +16,6 @@ use crate::actors::central::api::imports::StartImport;
 use crate::actors::central::api::powerdns::CreatePowerdnsZone;
 use crate::actors::central::api::signing::{Request, Signing};
 use crate::actors::central::api::zones::CreateZone;
-use crate::domain::dns::name::Name;
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::Zone;
-use crate::domain::zone::parent::{LastVerdict, Verdict};
-use crate::domain::zone::task::Task;
 use crate::rpcs;
 use crate::transport::Open;
 

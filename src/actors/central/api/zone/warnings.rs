@@ -1,15 +1,15 @@
 //! What a zone's owner should correct although the zone is served.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::check::Warning;
+use ordain_domain::zone::check::changes::{Call, Changed};
+use ordain_domain::zone::check::zone_dependents::DependentRecord;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::check::Warning;
-use crate::domain::zone::check::changes::{Call, Changed};
-use crate::domain::zone::check::zone_dependents::DependentRecord;
-use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Open;
 

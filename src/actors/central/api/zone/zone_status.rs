@@ -1,13 +1,13 @@
 //! The message behind a zone's status page.
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::actors::central::api::propagation::PropagationStatus;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
-use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::Open;
 

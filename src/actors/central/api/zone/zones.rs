@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, ZoneFilter, ZoneSortKey};
+use ordain_domain::pool::NsRecord;
+use ordain_domain::service::periodic::shard_lease::ShardLease;
+use ordain_domain::service::periodic::tick::Tick;
+use ordain_domain::tenancy::quota::Quotas;
+use ordain_domain::zone::{Zone, ZoneChanges, ZoneKind};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::page::{Page, PageRequest, ZoneFilter, ZoneSortKey};
-use crate::domain::pool::NsRecord;
-use crate::domain::service::periodic::shard_lease::ShardLease;
-use crate::domain::service::periodic::tick::Tick;
-use crate::domain::tenancy::quota::Quotas;
-use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::rpcs;
 
 rpcs! { Central;
@@ -34,6 +34,7 @@ rpcs! { Central;
 
 /// Creates a zone in the caller's project. Returns it as PENDING/CREATE.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct CreateZone {
     /// Zone name; a syntactically valid domain name.
     pub name: Name,
@@ -60,6 +61,7 @@ pub struct GetZone {
 
 /// Lists the zones visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct FindZones {
     /// Filter criteria.
     pub filter: ZoneFilter,
@@ -69,6 +71,7 @@ pub struct FindZones {
 
 /// Updates a zone. Returns it as PENDING/UPDATE with its old serial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct UpdateZone {
     /// Zone ID.
     pub id: ZoneId,
@@ -78,6 +81,7 @@ pub struct UpdateZone {
 
 /// Deletes a zone. Returns it as PENDING/DELETE; deletion completes once the name servers confirm it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct DeleteZone {
     /// Zone ID.
     pub id: ZoneId,
@@ -85,6 +89,7 @@ pub struct DeleteZone {
 
 /// Deletes a zone immediately without removing it from the name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct AbandonZone {
     /// Zone ID.
     pub id: ZoneId,
@@ -92,6 +97,7 @@ pub struct AbandonZone {
 
 /// Moves a zone to another pool without removing it from the old pool's servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct MoveZone {
     /// Zone ID.
     pub id: ZoneId,
@@ -101,6 +107,7 @@ pub struct MoveZone {
 
 /// Refreshes a secondary zone: queries its masters and transfers it if they have a newer serial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct XfrZone {
     /// Zone ID.
     pub id: ZoneId,
@@ -108,6 +115,7 @@ pub struct XfrZone {
 
 /// Returns the NS records of the pool that serves a zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct GetZoneNameservers {
     /// Zone ID.
     pub id: ZoneId,
@@ -115,6 +123,7 @@ pub struct GetZoneNameservers {
 
 /// Purges the rows of deleted zones. Sent by the producer; returns the number of zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct PurgeZones {
     /// Shards to cover. Their fencing tokens are checked in the deleting transaction.
     pub leases: Vec<ShardLease>,
@@ -128,6 +137,7 @@ pub struct PurgeZones {
 
 /// Trims journal entries of published changes and returns the zone count. The producer repeats it until that is 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct TrimJournals {
     /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
@@ -141,6 +151,7 @@ pub struct TrimJournals {
 
 /// Returns a project's effective quotas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct GetQuotas {
     /// Defaults to the caller's project.
     pub project: Option<ProjectId>,

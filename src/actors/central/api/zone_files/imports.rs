@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::zonefile::Report;
+use ordain_domain::ids::TaskId;
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, TaskFilter};
+use ordain_domain::zone::task::Task;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::zonefile::Report;
-use crate::domain::ids::TaskId;
-use crate::domain::page::{Page, PageRequest, PlainSortKey, TaskFilter};
-use crate::domain::zone::task::Task;
 use crate::rpcs;
 
 rpcs! { Central;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::{TaskId, ZoneId};
+use ordain_domain::page::{Page, PageRequest, PlainSortKey, TaskFilter};
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::task::{Task, TaskKind};
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{TaskId, ZoneId};
-use crate::domain::page::{Page, PageRequest, PlainSortKey, TaskFilter};
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::task::{Task, TaskKind};
 use crate::rpcs;
 
 rpcs! { Central;

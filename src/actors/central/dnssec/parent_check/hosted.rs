@@ -4,18 +4,19 @@
 //! A hosted parent's name servers answer for a child as soon as they have it, whatever the delegation says. So both must
 //! validate from their first versions on.
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::dnssec::{DNSKEY, ds_names_key, usable_ds};
+use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::delegation::{Child, Delegation};
+use ordain_domain::zone::parent::key_check::{self, Answer, Arrival, Stored};
+use ordain_store::repo::{delegations, dnssec, occlusion, recordsets, zones};
+use ordain_store::{StoreError, Tx};
+
 use super::expect_no;
 use crate::actors::central::error::CentralError;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::read_stored;
-use crate::domain::dnssec::{DNSKEY, ds_names_key, usable_ds};
-use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::Zone;
-use crate::domain::zone::delegation::{Child, Delegation};
-use crate::domain::zone::parent::key_check::{self, Answer, Arrival, Stored};
-use crate::store::repo::{delegations, dnssec, occlusion, recordsets, zones};
-use crate::store::{StoreError, Tx};
 
 /// The number of children that one query loads.
 const BATCH_SIZE: usize = 256;

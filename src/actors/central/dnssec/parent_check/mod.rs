@@ -1,7 +1,7 @@
 //! Asks a zone's parent before a change could publish the zone without the key that its DS records name.
 //!
 //! A handler first gets an [`Answer`] from [`CentralService::ask_parent`]. Its transaction then judges the change by that
-//! answer, with the rules of [`crate::domain::zone::parent::key_check`]. So a repeated request gets its stored reply, and
+//! answer, with the rules of [`ordain_domain::zone::parent::key_check`]. So a repeated request gets its stored reply, and
 //! an error such as a duplicate name comes first.
 //!
 //! Invariants:
@@ -13,18 +13,18 @@ mod hosted;
 
 use std::time::Duration;
 
+use ordain_config::Settings;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::parent::{self, Parent};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
 use tokio::time::Instant;
 
 pub(crate) use self::hosted::{admit, expect_valid_children, readmit};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::parent::DS_CONFLICT;
 use crate::actors::worker::api::parent::AskParent;
-use crate::config::Settings;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::zone::parent::key_check::Answer;
-use crate::domain::zone::parent::{self, Parent};
-use crate::sync::fair_limit::{FairLimit, Limits};
 use crate::transport::{Cx, Fault, Open};
 
 /// Half of a worker's default permits. Each waiting lookup belongs to a request or a job, which have their own limits.

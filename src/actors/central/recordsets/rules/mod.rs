@@ -15,12 +15,22 @@
 //! A rule refuses a write, so it must not refuse what a release has accepted. Add a function to one of the lists in
 //! this file, at the rank of its error. Every way to write then follows it.
 //!
-//! For a warning, add a code to `src/domain/zone/check/warning.rs`, the check beside it, a mistaken and a healthy
+//! For a warning, add a code to `crates/domain/src/zone/check/warning.rs`, the check beside it, a mistaken and a healthy
 //! zone to its `tests.rs`, and a row to `docs/reference/zone-checks.md`.
 
 mod own;
 mod result;
 mod rivals;
+
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::ownership::Editor;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::recordset_rules::PlacementError;
+use ordain_store::repo::pools;
+use ordain_store::repo::recordsets::ChangeContext;
+use ordain_store::{StoreError, Tx};
 
 use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
@@ -30,15 +40,6 @@ use super::{occlusion, record_bytes};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::Zone;
-use crate::domain::zone::ownership::Editor;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::PlacementError;
-use crate::store::repo::pools;
-use crate::store::repo::recordsets::ChangeContext;
-use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault};
 
 /// Checks one write without regard to the zone's other recordsets.

@@ -1,20 +1,21 @@
 //! The rules for one write by itself: who may make it, and which names and data it may have.
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::tenancy::quota::Resource;
+use ordain_domain::zone::edit;
+use ordain_domain::zone::ownership::{Operation, Verdict};
+use ordain_domain::zone::record_rules::{Held, check_file_records, check_records};
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
+
 use super::{Judge, Source, Write, refused};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::zone_access::writable;
 use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::tenancy::quota::Resource;
-use crate::domain::zone::edit;
-use crate::domain::zone::ownership::{Operation, Verdict};
-use crate::domain::zone::record_rules::{Held, check_file_records, check_records};
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use crate::transport::{Cx, Fault, FaultCode};
 
 pub(super) fn token_rules(judge: &Judge<'_>, write: &Write<'_>) -> Result<(), Fault> {

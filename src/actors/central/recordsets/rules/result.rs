@@ -3,19 +3,20 @@
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::tenancy::quota::{Quotas, Resource};
+use ordain_domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
+use ordain_domain::zone::edit::Counts;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::recordset_rules::{Placement, PlacementError, name_servers};
+use ordain_store::repo::recordsets::{self, ChangeContext, ChangesetContext};
+use ordain_store::repo::zones;
+use ordain_store::{StoreError, Tx};
+
 use super::rivals::Objection;
 use super::{Judge, Source, Write, refused};
 use crate::actors::central::refusals;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::tenancy::quota::{Quotas, Resource};
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
-use crate::domain::zone::edit::Counts;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::{Placement, PlacementError, name_servers};
-use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext};
-use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
 const CNAME_AT_APEX_WITHOUT_ALIAS: &str = "CNAME recordsets may not be created at the zone apex: DNS forbids it; use A \

@@ -1,13 +1,14 @@
 //! Adds to the refusal of a CNAME or an ALIAS which stored recordset is in its way.
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::alias;
+use ordain_domain::zone::ownership::Editor;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::repo::recordsets;
+use ordain_store::{StoreError, Tx};
+
 use super::{Breach, Request};
 use crate::actors::central::writer::ZoneWriter;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::alias;
-use crate::domain::zone::ownership::Editor;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets;
-use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
 /// Each one costs queries under the zone's lock.

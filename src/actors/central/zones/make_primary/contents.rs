@@ -8,20 +8,21 @@
 use std::fmt::Write as _;
 use std::sync::atomic::AtomicBool;
 
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::dns::zonefile::import::{Apex, Import, Rules};
+use ordain_domain::dns::zonefile::{Finding, read_stored, to_text, to_zone_file};
+use ordain_domain::dnssec::masters_keys::MastersKeys;
+use ordain_domain::tenancy::quota::{Quotas, Resource};
+use ordain_domain::tenancy::record_bytes;
+use ordain_domain::zone::Zone;
+use ordain_domain::zone::edit::Counts;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_store::Tx;
+use ordain_store::repo::recordsets::{self, RecordsetKey};
+
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
-use crate::domain::dns::zonefile::{Finding, read_stored, to_text, to_zone_file};
-use crate::domain::dnssec::masters_keys::MastersKeys;
-use crate::domain::tenancy::quota::{Quotas, Resource};
-use crate::domain::tenancy::record_bytes;
-use crate::domain::zone::Zone;
-use crate::domain::zone::edit::Counts;
-use crate::domain::zone::recordset::Recordset;
-use crate::store::Tx;
-use crate::store::repo::recordsets::{self, RecordsetKey};
 use crate::transport::Fault;
 
 /// Recordsets per query.

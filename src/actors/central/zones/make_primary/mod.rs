@@ -13,6 +13,22 @@ mod contents;
 
 use std::time::Duration;
 
+use ordain_domain::auth::policy::Rule;
+use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::zonefile::import::Rules;
+use ordain_domain::dnssec::start::Start;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::pool::Pool;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::parent::key_check::{Answer, Arrival, HOW_TO_FORCE, Origin};
+use ordain_domain::zone::problem::Source;
+use ordain_domain::zone::publication::has_unfinished_transfer;
+use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_store::Tx;
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::zones::{lowered_ttls, make_primary};
+use ordain_store::repo::{pools, recordsets, refreshes, zone_problems, zones};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
@@ -24,22 +40,6 @@ use crate::actors::central::notifications::Event;
 use crate::actors::central::writer::{ZoneWriter, author, ns_addresses, record_author};
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::{CentralService, delegations, dnssec, refusals};
-use crate::domain::auth::policy::Rule;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::import::Rules;
-use crate::domain::dnssec::start::Start;
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::Pool;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::parent::key_check::{Answer, Arrival, HOW_TO_FORCE, Origin};
-use crate::domain::zone::problem::Source;
-use crate::domain::zone::publication::has_unfinished_transfer;
-use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::Tx;
-use crate::store::repo::admin::quotas;
-use crate::store::repo::zones::{lowered_ttls, make_primary};
-use crate::store::repo::{pools, recordsets, refreshes, zone_problems, zones};
 use crate::transport::{Cx, Fault, Handle, Open};
 
 const REFRESH_POLL_INTERVAL: Duration = Duration::from_millis(50);

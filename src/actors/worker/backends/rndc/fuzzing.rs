@@ -1,7 +1,7 @@
 //! Entry points for fuzzing the rndc wire format from `fuzz/`.
 
+use super::auth::{Key, KeyError};
 use super::wire::{self, WireError};
-use super::{Key, KeyError};
 
 /// Returns a fixed HMAC-SHA256 key.
 ///

@@ -6,11 +6,11 @@
 
 use std::collections::HashMap;
 
+use ordain_domain::dns::tsig_key::TsigSecret;
 use thiserror::Error;
 
 use super::auth::{Key, KeyError};
 use super::syntax::{self, SyntaxError};
-use crate::domain::dns::tsig_key::TsigSecret;
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyFileError {

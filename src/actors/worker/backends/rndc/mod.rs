@@ -10,7 +10,7 @@ mod auth;
 pub(crate) mod fake_channel;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
-pub mod fuzzing;
+pub(crate) mod fuzzing;
 mod key_file;
 mod session;
 pub(crate) mod syntax;
@@ -20,17 +20,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_runtime::clock::Clock;
 use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-pub use self::auth::{Algorithm, Key, KeyError};
-pub use self::key_file::{KeyFileError, included_files, key_from_text, key_statements};
+pub use self::auth::Key;
+pub(crate) use self::key_file::KeyFileError;
+pub use self::key_file::{included_files, key_from_text, key_statements};
 use self::session::Session;
-pub use self::session::{Reply, SessionError};
-pub use self::wire::WireError;
-use crate::clock::Clock;
+pub(crate) use self::session::{Reply, SessionError};
 
 /// Per client. `named` runs control commands serially anyway.
 const MAX_CONNECTIONS: usize = 4;
@@ -41,7 +41,7 @@ const MAX_CONNECTION_AGE: Duration = Duration::from_secs(45);
 
 /// Why a command received no valid reply.
 #[derive(Debug, Error)]
-pub enum RndcError {
+pub(crate) enum RndcError {
     #[error("cannot read {}: {source}", path.display())]
     ReadKey { path: PathBuf, source: std::io::Error },
     #[error("{}: {source}", path.display())]
@@ -54,7 +54,7 @@ pub enum RndcError {
 }
 
 #[derive(Debug, Clone)]
-pub enum KeySource {
+pub(crate) enum KeySource {
     /// Set inline in the target's options.
     Given(Arc<Key>),
     /// Read from an `rndc.key` or `rndc.conf` file.
@@ -62,7 +62,7 @@ pub enum KeySource {
 }
 
 #[derive(Debug, Clone)]
-pub struct RndcConfig {
+pub(crate) struct RndcConfig {
     /// Name or address of the server.
     pub host: String,
     pub port: u16,
@@ -72,7 +72,7 @@ pub struct RndcConfig {
 }
 
 #[derive(Debug)]
-pub struct RndcClient {
+pub(crate) struct RndcClient {
     config: RndcConfig,
     clock: Clock,
     permits: Semaphore,
@@ -81,7 +81,7 @@ pub struct RndcClient {
 
 impl RndcClient {
     #[must_use]
-    pub fn new(config: RndcConfig, clock: Clock) -> Self {
+    pub(crate) fn new(config: RndcConfig, clock: Clock) -> Self {
         Self { config, clock, permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::new(Vec::new()) }
     }
 
@@ -89,7 +89,7 @@ impl RndcClient {
     ///
     /// # Errors
     /// If no valid reply arrives. A command that the server rejects is reported in the [`Reply`].
-    pub async fn command(&self, command: &str) -> Result<Reply, RndcError> {
+    pub(crate) async fn command(&self, command: &str) -> Result<Reply, RndcError> {
         let limit = self.config.timeout;
         match timeout(limit, self.execute(command)).await {
             Ok(outcome) => outcome,

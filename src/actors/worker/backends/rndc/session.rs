@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _};
+use ordain_runtime::clock::Clock;
 use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -19,7 +20,6 @@ use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
 use super::auth::Key;
 use super::wire::{self, Table, WireError};
-use crate::clock::Clock;
 
 /// Largest request that `named` accepts.
 const MAX_REQUEST: usize = 32 * 1024;
@@ -28,7 +28,7 @@ const MAX_REPLY: usize = 1024 * 1024;
 const REQUEST_LIFETIME_SECS: u64 = 60;
 
 #[derive(Debug, Error)]
-pub enum SessionError {
+pub(crate) enum SessionError {
     #[error("cannot connect: {source}")]
     Connect { source: io::Error },
     /// The connection broke or a frame was too large.
@@ -53,7 +53,7 @@ pub enum SessionError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reply {
+pub(crate) struct Reply {
     /// The server's result code; 0 is success, other numbers differ between versions.
     pub result: u32,
     /// The error text, if the command failed.

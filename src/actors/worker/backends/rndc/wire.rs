@@ -19,6 +19,7 @@ const LIST: u8 = 3;
 const MAX_DEPTH: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[cfg_attr(not(feature = "fuzzing"), expect(unreachable_pub, reason = "only the fuzz targets see it"))]
 pub enum WireError {
     #[error("the message is truncated")]
     CutShort,

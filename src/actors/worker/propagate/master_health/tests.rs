@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use futures::FutureExt as _;
 use hickory_proto::rr::Record;
+use ordain_config::Settings;
+use ordain_domain::ids::TargetId;
+use ordain_runtime::clock::Clock;
+use ordain_store::Store;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::*;
 use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::tsig::SignerCache;
-use crate::clock::Clock;
-use crate::config::Settings;
 use crate::dns::fake_server::{FakeNet, ServerBehaviour, TransferSource};
-use crate::domain::ids::TargetId;
-use crate::store::Store;
 
 struct NoZones;
 

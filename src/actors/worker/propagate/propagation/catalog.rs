@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
+use ordain_domain::pool::threshold::Answer;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 
 use super::Propagation;
 use crate::actors::central::api::audit::RenewSerial;
 use crate::actors::worker::propagate::notify::NotifySender;
 use crate::dns::client::PollAnswer;
-use crate::domain::pool::threshold::Answer;
-use crate::sync::spawn::SpawnBoxed as _;
 
 impl Propagation {
     /// A server that lacks a new zone, or still has a deleted one, may have missed the NOTIFY for the catalog. It may

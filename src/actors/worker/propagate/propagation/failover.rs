@@ -25,6 +25,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::zone::status::Outcome;
+use ordain_runtime::sync::backoff::Backoff;
+use ordain_runtime::sync::spawn::SpawnBoxed as _;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -35,10 +39,6 @@ use crate::actors::worker::propagate::context::PropagationContext;
 use crate::actors::worker::propagate::pending::PendingVersion;
 use crate::actors::worker::propagate::push::push;
 use crate::dns::client::PollAnswer;
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::zone::status::Outcome;
-use crate::sync::backoff::Backoff;
-use crate::sync::spawn::SpawnBoxed as _;
 
 /// How long a server lags before the masters are probed. Probes are shared and cached, so a false alarm costs little.
 const FIRST_DELAY: Duration = Duration::from_millis(500);

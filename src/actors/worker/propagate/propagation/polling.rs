@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use hickory_proto::op::ResponseCode;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::pool::threshold::Answer;
+use ordain_runtime::sync::backoff::Backoff;
 use tokio::time::{Instant, sleep};
 
 use super::{Progress, Propagation, PushAction};
@@ -11,9 +14,6 @@ use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::propagate::context::PropagationContext;
 use crate::actors::worker::propagate::observer::Poll;
 use crate::dns::client::PollAnswer;
-use crate::domain::dns::serial::Serial;
-use crate::domain::pool::threshold::Answer;
-use crate::sync::backoff::Backoff;
 
 const POLL_BACKOFF_FACTOR: f64 = 1.6;
 

@@ -11,6 +11,16 @@ use std::collections::BTreeMap;
 use futures::FutureExt as _;
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData};
+use ordain_config::{Settings, WorkerConfig};
+use ordain_domain::dns::host_port::HostPort;
+use ordain_domain::dns::name::Name;
+use ordain_domain::ids::{AlsoNotifyId, NameserverId, PoolId, TargetId};
+use ordain_domain::pool::{AlsoNotify, Nameserver, Pool, Target};
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
+use ordain_store::fixtures;
+use ordain_store::repo::{versions, zones};
+use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -22,17 +32,7 @@ use crate::actors::worker::backends::{Backend, Backends, Effect, FakeBackend, Sc
 use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;
-use crate::clock::Clock;
-use crate::config::{Settings, WorkerConfig};
 use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour, TransferSource};
-use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::name::Name;
-use crate::domain::ids::{AlsoNotifyId, NameserverId, PoolId, TargetId};
-use crate::domain::pool::{AlsoNotify, Nameserver, Pool, Target};
-use crate::domain::time::Timestamp;
-use crate::store::repo::{versions, zones};
-use crate::store::suite::fixtures;
-use crate::store::{Store, StoreError};
 
 /// Transfer source whose zones contain only an SOA record.
 #[derive(Default)]
@@ -491,7 +491,7 @@ async fn overloaded_target_keeps_finishing_calls() {
     fx.pool_cache = PoolCache::new(Backends::default().with("fake", move |_| Ok(shared.clone())));
     // Ten times as many zones as the target can take, for 100 s.
     for _ in 0..1000 {
-        fx.zone.id = crate::domain::ids::ZoneId::random();
+        fx.zone.id = ordain_domain::ids::ZoneId::random();
         let mut propagation = fx.begin(1, 10);
         tokio::spawn(async move { all(&mut propagation).await });
         sleep(Duration::from_millis(100)).await;

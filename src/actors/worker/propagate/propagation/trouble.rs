@@ -1,9 +1,10 @@
 //! What a propagation knows of the targets and name servers that delay it.
 
+use ordain_domain::zone::problem::Problem;
+
 use super::Propagation;
 use crate::actors::worker::propagate::problems;
 use crate::dns::client::PollAnswer;
-use crate::domain::zone::problem::Problem;
 
 impl Propagation {
     /// Returns true if a target or name server was unreachable at some point, or a push waits for a rate limit.

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use futures::FutureExt as _;
+use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
+use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::status::Progress;
+use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
+use ordain_store::repo::zones;
+use ordain_store::{Store, StoreError};
 
 use super::*;
 use crate::actors::worker::backends::{FakeBackend, Script};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::serial::Serial;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::ZoneId;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::status::Progress;
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::store::repo::zones;
-use crate::store::{Store, StoreError};
 
 async fn store() -> Store {
     let store = Store::open("sqlite::memory:").await.unwrap();

@@ -1,14 +1,14 @@
 //! Tests of recordset body validation.
 
+use ordain_domain::ids::{ProjectId, RecordsetId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::violation::PathElement;
+use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::recordset::Source;
+use ordain_domain::zone::status::{Action, Status};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::domain::ids::{ProjectId, RecordsetId};
-use crate::domain::time::Timestamp;
-use crate::domain::violation::PathElement;
-use crate::domain::zone::generation::Generation;
-use crate::domain::zone::recordset::Source;
-use crate::domain::zone::status::{Action, Status};
 
 fn object(value: &Value) -> Object {
     Object::parse(value.to_string().as_bytes()).unwrap()

@@ -1,13 +1,13 @@
 //! Tests of zone body validation.
 
+use ordain_domain::dns::serial::Serial;
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::SoaTimers;
+use ordain_domain::zone::status::Progress;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::time::Timestamp;
-use crate::domain::zone::SoaTimers;
-use crate::domain::zone::status::Progress;
 
 fn object(value: &Value) -> Object {
     Object::parse(value.to_string().as_bytes()).unwrap()

@@ -5,7 +5,7 @@ mod cluster;
 mod mistakes;
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::dns::host_port::HostPort;
+use ordain_domain::dns::host_port::HostPort;
 
 use self::cluster::{ExampleCluster, SERVICES, run};
 use crate::support::dns::answer;

@@ -3,20 +3,20 @@
 use std::collections::{HashMap, HashSet};
 
 use super::ImportedSet;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, PLACEHOLDER};
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::zone::alias::{self, ADDRESS_TYPES, PLACEHOLDER};
 
 #[derive(Debug, Default)]
-pub(crate) struct Aliases {
+pub struct Aliases {
     ttls: HashMap<Name, Option<Ttl>>,
     /// The names of those that start with a placeholder.
     without_addresses: HashSet<Name>,
     /// The ALIAS recordsets for which the file has no addresses.
-    pub(crate) unresolved: Vec<ImportedSet>,
+    pub unresolved: Vec<ImportedSet>,
     /// The line of the first ALIAS record.
-    pub(crate) first_line: Option<u32>,
+    pub first_line: Option<u32>,
     /// The number of A and AAAA recordsets at their names.
     pub(super) address_sets: u64,
 }
@@ -39,16 +39,16 @@ impl Aliases {
     }
 
     /// The number of their managed recordsets, which [`super::Size`] leaves out.
-    pub(crate) fn derived_sets(&self) -> u64 {
+    pub fn derived_sets(&self) -> u64 {
         self.address_sets + self.without_addresses.len() as u64
     }
 
-    pub(crate) fn contains(&self, name: &Name) -> bool {
+    pub fn contains(&self, name: &Name) -> bool {
         self.ttls.contains_key(name)
     }
 
     /// The TTL of the alias that manages `set`, if there is one.
-    pub(crate) fn ttl_for(&self, set: &ImportedSet) -> Option<Option<Ttl>> {
+    pub fn ttl_for(&self, set: &ImportedSet) -> Option<Option<Ttl>> {
         let is_placeholder =
             alias::is_placeholder(set.kind, &set.records) && self.without_addresses.contains(&set.name);
         self.ttls.get(&set.name).copied().filter(|_| ADDRESS_TYPES.contains(&set.kind) || is_placeholder)

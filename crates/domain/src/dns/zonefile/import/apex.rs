@@ -3,10 +3,10 @@
 use super::super::entry::read_head;
 use super::super::lexer::Lexer;
 use super::super::report::{Finding, excerpt};
-use crate::domain::dns::hostname::parse_zone_name;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{Field, complete_name};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::hostname::parse_zone_name;
+use crate::dns::name::Name;
+use crate::dns::rdata::{Field, complete_name};
+use crate::dns::record_type::RecordType;
 
 /// Entries that are searched for the SOA record. A later one cannot name the zone.
 const MAX_ENTRIES: usize = 100_000;

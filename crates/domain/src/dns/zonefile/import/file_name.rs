@@ -1,8 +1,8 @@
 //! Derives a zone's name from the name of its file.
 
-use crate::domain::dns::hostname::parse_zone_name;
-use crate::domain::dns::idna::from_typed;
-use crate::domain::dns::name::Name;
+use crate::dns::hostname::parse_zone_name;
+use crate::dns::idna::from_typed;
+use crate::dns::name::Name;
 
 const PREFIXES: [&str; 2] = ["db.", "named."];
 const SUFFIXES: [&str; 7] = [".zone", ".db", ".dns", ".txt", ".hosts", ".bind", ".rev"];

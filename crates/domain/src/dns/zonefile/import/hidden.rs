@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::super::report::Findings;
 use super::Rules;
 use super::index::{DROPPED, Index};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::occlusion::Cuts;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::zone::occlusion::Cuts;
 
 /// The DNAME records that will be imported, and the delegations beside them. Call it before the index is validated.
 pub(super) fn cuts(index: &Index, apex: &Name, rules: &Rules) -> Cuts {

@@ -6,10 +6,10 @@ use std::hash::{BuildHasher as _, RandomState};
 
 use super::super::lexer::ALIAS_COMMENT;
 use super::super::scanner::{Source, reread};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// The bits of a key that hold the record type.
 const TYPE_BITS: u32 = 16;

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use super::index::Slot;
 use super::{Import, descriptions};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// One recordset of a file.
 #[derive(Debug)]

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::super::report::Findings;
 use super::Rules;
 use super::index::{Index, Slot};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::check::{self, Code, Contents, Set, Site, Warning};
-use crate::domain::zone::lookup::Owners;
-use crate::domain::zone::recordset_rules::Volume;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::check::{self, Code, Contents, Set, Site, Warning};
+use crate::zone::lookup::Owners;
+use crate::zone::recordset_rules::Volume;
 
 /// The records of a recordset that are parsed for each record that refers to it.
 const MAX_LOOKED_UP: usize = 64;

@@ -32,17 +32,16 @@ pub(crate) use self::located::LocatedSet;
 pub(crate) use self::providers::AutomaticTtl;
 use self::scan::Checked;
 use super::report::Report;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::Soa;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::tenancy::quota::{QuotaRules, Quotas};
-pub use crate::domain::zone::check::CODES as WARNING_CODES;
-pub use crate::domain::zone::check::across::{CrossReference, cross_references};
+use crate::dns::name::Name;
+use crate::dns::rdata::Soa;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::tenancy::quota::{QuotaRules, Quotas};
+pub use crate::zone::check::CODES as WARNING_CODES;
+pub use crate::zone::check::across::{CrossReference, cross_references};
 
 /// The limits of the deployment and the project that an import must respect.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Rules {
     /// See [`RecordType::is_supported`].
     pub supported: Vec<RecordType>,
@@ -62,10 +61,10 @@ pub struct Rules {
     /// The zone will be signed.
     pub is_signed: bool,
     /// The file is compared with an existing zone, whose signing it does not affect.
-    pub(crate) zone_exists: bool,
+    pub zone_exists: bool,
     /// What that zone holds. The file may exceed the zone's quotas by as much, since it can repeat records that do not
     /// count, or that were stored under a higher quota.
-    pub(crate) held: Size,
+    pub held: Size,
 }
 
 /// No limits beyond those of DNS.
@@ -109,11 +108,11 @@ pub struct ImportedSet {
 
 /// What a file shows of the way in which its zone is signed.
 #[derive(Debug, Default)]
-pub(crate) struct SigningData {
+pub struct SigningData {
     /// The line and the fields of each DNSKEY record at the apex, if [`Rules::is_signed`] is set.
-    pub(crate) dnskeys: Vec<(u32, Vec<String>)>,
+    pub dnskeys: Vec<(u32, Vec<String>)>,
     /// The tags of the keys that made its RRSIG records.
-    pub(crate) signers: BTreeSet<u16>,
+    pub signers: BTreeSet<u16>,
     pub(crate) has_nsec3: bool,
 }
 
@@ -165,11 +164,11 @@ impl Import {
         self.signing.dnskeys.iter().map(|(_, fields)| fields.join(" ")).collect()
     }
 
-    pub(crate) const fn signing_data(&self) -> &SigningData {
+    pub const fn signing_data(&self) -> &SigningData {
         &self.signing
     }
 
-    pub(crate) const fn aliases(&self) -> &Aliases {
+    pub const fn aliases(&self) -> &Aliases {
         &self.aliases
     }
 
@@ -180,7 +179,7 @@ impl Import {
     }
 
     /// Like [`Self::next_sets`], with their descriptions, and with the managed recordsets of aliases if `with_addresses` is set.
-    pub(crate) fn read_sets(
+    pub fn read_sets(
         &mut self,
         max_sets: usize,
         max_bytes: usize,

@@ -4,9 +4,9 @@
 
 use super::super::ZoneRecord;
 use super::super::report::{Findings, excerpt};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// Follows the user's own text in a comment of Cloudflare.
 pub(super) const CLOUDFLARE_TAGS: &str = "cf_tags=";

@@ -15,11 +15,11 @@ use super::providers::ProviderFeatures;
 use super::sets::{self, GENERATED_SETS};
 use super::{Apex, Rules, SigningData, Size};
 use super::{hidden, mistakes};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{RData, Soa};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::zone::check::Site;
+use crate::dns::name::Name;
+use crate::dns::rdata::{RData, Soa};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::zone::check::Site;
 
 /// Records after which the recordsets are checked even without a quota on the zone, to catch one that is too large.
 const EARLY_CHECK: usize = 65_536;

@@ -9,13 +9,13 @@ use super::super::stored::to_text;
 use super::aliases::Aliases;
 use super::index::{DROPPED, Index, Slot};
 use super::{ImportedSet, Rules, Size};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{MAX_RDATA, RData};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::tenancy::quota::{HOW_TO_RAISE, Resource};
-use crate::domain::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES, MAX_ADDRESSES};
-use crate::domain::zone::recordset_rules::{Volume, is_delegation};
+use crate::dns::name::Name;
+use crate::dns::rdata::{MAX_RDATA, RData};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::tenancy::quota::{HOW_TO_RAISE, Resource};
+use crate::zone::alias::{self, ADDRESS_TYPES, DERIVED_TYPES, MAX_ADDRESSES};
+use crate::zone::recordset_rules::{Volume, is_delegation};
 
 /// The SOA and apex NS recordsets, which count against the quota of recordsets.
 pub(super) const GENERATED_SETS: u64 = 2;

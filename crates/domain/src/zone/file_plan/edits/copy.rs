@@ -5,16 +5,16 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Content, Current, Plan, error, have_same_data, is_users, rewritten};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::Finding;
-use crate::domain::zone::alias;
-use crate::domain::zone::check::{Remark, Set, has_label, neighbours};
-use crate::domain::zone::mention::Mention;
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::Finding;
+use crate::zone::alias;
+use crate::zone::check::{Remark, Set, has_label, neighbours};
+use crate::zone::mention::Mention;
+use crate::zone::recordset::Recordset;
 
 /// Owners and targets within `source` move to `target`, whose zone need not exist yet.
-pub(crate) fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>, Finding> {
+pub fn copy<'a>(source: &Current, target: &'a Current) -> Result<Plan<'a>, Finding> {
     let (from, to) = (&source.zone.name, &target.zone.name);
     let present = target.sets.iter().filter(|set| is_users(set, &target.zone) && !is_bound_to_zone(set));
     let mut present: HashMap<_, _> = present.map(|set| ((set.name.clone(), set.kind), set)).collect();

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use super::{Difference, data_of, version_tag};
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::check::{Remark, is_dkim_key, named_host, spf, text_of};
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::check::{Remark, is_dkim_key, named_host, spf, text_of};
 
 /// The remarks about one difference, each with the end of its sentence. `gets_ipv4` says that the snippet has A,
 /// ALIAS or CNAME at its name.

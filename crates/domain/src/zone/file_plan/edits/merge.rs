@@ -18,22 +18,22 @@ use super::{
     Content, Current, Difference, Plan, comparable, data_of, error, have_same_data, losses, policies,
     protection, snippet, version_tag,
 };
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::import::AutomaticTtl;
-use crate::domain::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
-use crate::domain::ids::ProjectId;
-use crate::domain::zone::alias;
-use crate::domain::zone::check::changes::Edit;
-use crate::domain::zone::check::{Remark, Set, dependents, is_dkim_key, spf, text_of};
-use crate::domain::zone::mention::distinct;
-use crate::domain::zone::ownership::Operation;
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::import::AutomaticTtl;
+use crate::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
+use crate::ids::ProjectId;
+use crate::zone::alias;
+use crate::zone::check::changes::Edit;
+use crate::zone::check::{Remark, Set, dependents, is_dkim_key, spf, text_of};
+use crate::zone::mention::distinct;
+use crate::zone::ownership::Operation;
+use crate::zone::recordset::Recordset;
 
 /// Merges the snippet `text`. With `replace`, its SPF policies and TTLs win over the zone's.
-pub(crate) fn merge<'a, 't>(
+pub fn merge<'a, 't>(
     current: &'a Current,
     project: Option<&ProjectId>,
     text: impl Into<snippet::Input<'t>>,

@@ -10,30 +10,30 @@ mod copy;
 mod losses;
 mod merge;
 mod policies;
-pub(crate) mod snippet;
+pub mod snippet;
 #[cfg(test)]
 mod tests;
 mod undo;
 
 use std::collections::HashSet;
 
-pub(crate) use self::copy::copy;
-pub(crate) use self::merge::merge;
-pub(crate) use self::undo::Undo;
+pub use self::copy::copy;
+pub use self::merge::merge;
+pub use self::undo::Undo;
 use super::{Content, Current, Difference, Plan, is_users};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{Finding, read_stored, to_text};
-use crate::domain::ids::ProjectId;
-use crate::domain::zone::check::{Remark, text_of};
-use crate::domain::zone::mention::{self, Match, Mention, distinct};
-use crate::domain::zone::ownership::{Editor, Operation, Refusal, Verdict};
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::{Finding, read_stored, to_text};
+use crate::ids::ProjectId;
+use crate::zone::check::{Remark, text_of};
+use crate::zone::mention::{self, Match, Mention, distinct};
+use crate::zone::ownership::{Editor, Operation, Refusal, Verdict};
+use crate::zone::recordset::Recordset;
 
 /// Replaces an address or a host name in the recordsets of `project`. Every other place that has it gets a remark.
-pub(crate) fn replace<'a>(
+pub fn replace<'a>(
     current: &'a Current,
     project: Option<&ProjectId>,
     old: &Mention,

@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::zonefile::excerpt;
-use crate::domain::zone::check::spf;
+use crate::dns::rdata::RData;
+use crate::dns::zonefile::excerpt;
+use crate::zone::check::spf;
 
 /// Adds the senders of other SPF policies to a policy.
 pub(super) fn joined(mut policy: RData, others: &[Vec<String>]) -> RData {

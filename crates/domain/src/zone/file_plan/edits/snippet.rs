@@ -33,15 +33,15 @@ mod words;
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Deref;
 
-pub(crate) use self::fields::Fields;
+pub use self::fields::Fields;
 use self::reading::Reading;
 use self::row::Completed;
 use super::error;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{Finding, Findings, ZoneRecord};
-use crate::domain::zone::check::named_host;
+use crate::dns::name::Name;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::{Finding, Findings, ZoneRecord};
+use crate::zone::check::named_host;
 
 /// Refused lines count too.
 const MAX_RECORDS: usize = 1000;
@@ -60,26 +60,27 @@ pub(super) struct Snippet {
 }
 
 /// A text, with the user's changes to its rows.
-#[derive(Clone, Copy)]
-pub(crate) struct Input<'a> {
-    pub(crate) text: &'a str,
-    pub(crate) corrections: &'a [Correction],
+#[derive(Debug, Clone, Copy)]
+pub struct Input<'a> {
+    pub text: &'a str,
+    pub corrections: &'a [Correction],
 }
 
 /// What replaces the row that starts in a line.
-pub(crate) struct Correction {
-    pub(crate) line: u32,
+#[derive(Debug)]
+pub struct Correction {
+    pub line: u32,
     /// `None` leaves the row out.
-    pub(crate) fields: Option<Fields>,
+    pub fields: Option<Fields>,
 }
 
 /// How a text was read, whether or not it has errors.
-#[derive(Default)]
-pub(crate) struct Understood {
+#[derive(Debug, Default)]
+pub struct Understood {
     /// Each row with its first line. A directive is no row.
-    pub(crate) rows: Vec<(u32, Fields)>,
+    pub rows: Vec<(u32, Fields)>,
     /// The warnings that apply if other zones get the same text.
-    pub(crate) if_shared: Findings,
+    pub if_shared: Findings,
 }
 
 /// What the earlier lines mean for the next one.
@@ -170,7 +171,7 @@ pub(super) fn read(
 }
 
 /// The rows of a snippet. `is_written` says whether its plan changes a recordset. Empty beyond the budget.
-pub(crate) fn understand(
+pub fn understand(
     input: Input<'_>,
     zone: &Name,
     is_written: impl Fn(&Name, RecordType) -> bool,
@@ -243,7 +244,7 @@ impl<'a> Context<'a> {
 /// If a refusal has no reason, or if an accepted record is outside the zone or reads differently once it is printed.
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn fuzz(text: &str) {
-    use crate::domain::dns::zonefile::to_text;
+    use crate::dns::zonefile::to_text;
 
     let Ok(zone) = Name::parse("example.org.") else { return };
     let records_of = |text: &str| -> Result<Vec<ZoneRecord>, Vec<Finding>> {

@@ -1,9 +1,9 @@
 //! Tables of zones before and after an edit. Undo needs a journal, so the API's tests cover it.
 
 use super::*;
-use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
-use crate::domain::zone::edit::tests::zone;
+use crate::time::Timestamp;
+use crate::zone::Zone;
+use crate::zone::edit::tests::zone;
 
 /// A zone from records of the form `label TYPE data`, separated by ` | `.
 fn named(origin: &str, records: &str) -> Current {

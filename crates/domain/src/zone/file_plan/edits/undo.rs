@@ -6,30 +6,31 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Content, Current, Plan, comparable, error, have_same_data, is_users};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::Finding;
-use crate::domain::suggestion::suggest;
-use crate::domain::zone::activity::Change;
-use crate::domain::zone::check::Remark;
-use crate::domain::zone::delta::RrSet;
-use crate::domain::zone::edit_id::EditId;
-use crate::domain::zone::history::{Author, ChangedSet};
-use crate::domain::zone::ownership::{Editor, Manager, Operation, Verdict};
-use crate::domain::zone::recordset::Recordset;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::Finding;
+use crate::suggestion::suggest;
+use crate::zone::activity::Change;
+use crate::zone::check::Remark;
+use crate::zone::delta::RrSet;
+use crate::zone::edit_id::EditId;
+use crate::zone::history::{Author, ChangedSet};
+use crate::zone::ownership::{Editor, Manager, Operation, Verdict};
+use crate::zone::recordset::Recordset;
 
 /// A request to undo a change.
-pub(crate) struct Undo {
-    pub(crate) change: Change,
+#[derive(Debug)]
+pub struct Undo {
+    pub change: Change,
     /// The id of the user who asks.
-    pub(crate) caller: Option<String>,
+    pub caller: Option<String>,
     /// Set if the change was chosen by its edit, and that edit is undone in this zone already.
-    pub(crate) undone_by: Option<Author>,
+    pub undone_by: Option<Author>,
     /// The edit that has undone that undo in this zone, if any.
-    pub(crate) redone_in: Option<EditId>,
+    pub redone_in: Option<EditId>,
 }
 
 impl Undo {
-    pub(crate) fn plan<'a>(&self, current: &'a Current) -> Result<Plan<'a>, Finding> {
+    pub fn plan<'a>(&self, current: &'a Current) -> Result<Plan<'a>, Finding> {
         let name_of = |author: &Author| author.user.clone().unwrap_or_else(|| "an unnamed user".to_owned());
         if let Some(author) = &self.undone_by {
             let mut plan = Plan { unchanged: self.change.sets.len(), ..Plan::default() };

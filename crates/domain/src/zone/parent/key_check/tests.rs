@@ -1,13 +1,13 @@
 //! The rules for keys that leave a zone. `tests/in_process/dnssec/parent.rs` has the routes.
 
 use super::*;
-use crate::domain::dnssec::given_keys::Known;
-use crate::domain::dnssec::lifecycle::{Moment, Policy};
-use crate::domain::dnssec::move_in::Choices;
-use crate::domain::dnssec::{Denial, Options};
-use crate::domain::ids::ZoneId;
-use crate::domain::pool::ownership::ADOPT_OPTION;
-use crate::domain::zone::generation::Generation;
+use crate::dnssec::given_keys::Known;
+use crate::dnssec::lifecycle::{Moment, Policy};
+use crate::dnssec::move_in::Choices;
+use crate::dnssec::{Denial, Options};
+use crate::ids::ZoneId;
+use crate::pool::ownership::ADOPT_OPTION;
+use crate::zone::generation::Generation;
 
 /// Another signer's key of `example.test.`, and its DS record.
 const KEY: &str = "257 3 15 aYJdogBaxm7IusBjA3iG/1J/d4PRquzIB+x+jG3nx/U=";

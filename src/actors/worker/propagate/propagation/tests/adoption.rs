@@ -1,12 +1,13 @@
 //! Adding and deleting a zone whose name a server still transfers from an old primary.
 
+use ordain_domain::pool::ownership::ADOPT_OPTION;
+
 use super::*;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::parent::MayTakeOver;
 use crate::actors::worker::backends::Call;
 use crate::actors::worker::backends::guard::Guard;
 use crate::actors::worker::propagate::push::push;
-use crate::domain::pool::ownership::ADOPT_OPTION;
 use crate::transport::{Fake, InProcess, Open, run_paused};
 
 const OLD_PRIMARY: &str = "192.0.2.9:53";

@@ -1,8 +1,8 @@
 //! Splits a snippet into entries, words and cells, and reads the cells that hold a type or a TTL.
 
-use crate::domain::dns::rdata::parse_seconds;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
+use crate::dns::rdata::parse_seconds;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 
 /// What stands between cells, besides two or more spaces.
 pub(super) const SEPARATORS: [char; 4] = ['\t', '|', ',', ';'];

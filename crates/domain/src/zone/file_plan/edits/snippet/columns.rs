@@ -8,8 +8,8 @@ use super::cells::{self, is_among, is_blank};
 use super::ignored::{self, Mark};
 use super::titles::{self, Column};
 use super::words;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::excerpt;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::excerpt;
 
 const MINUTE: u32 = 60;
 /// The titles are read again for each row, so their length bounds that work.

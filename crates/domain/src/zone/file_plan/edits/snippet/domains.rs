@@ -2,10 +2,10 @@
 
 use super::ignored::Objection;
 use super::row::Completed;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::check::{ends_in_common_tld, is_dkim_key, named_host, text_of};
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::zone::check::{ends_in_common_tld, is_dkim_key, named_host, text_of};
 
 const GENERIC_TLDS: [&str; 3] = ["com", "net", "org"];
 

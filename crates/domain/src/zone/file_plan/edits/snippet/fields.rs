@@ -7,22 +7,22 @@ use super::columns::Columns;
 use super::ignored::{self, Mark, Objection};
 use super::titles::Column;
 use super::words;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::excerpt;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::excerpt;
 
 const TYPOGRAPHIC_QUOTES: [(char, char); 3] =
     [('\u{201c}', '\u{201d}'), ('\u{201e}', '\u{201c}'), ('\u{ab}', '\u{bb}')];
 
 /// A record's parts as they are written, with any placeholders for the zone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Fields {
+pub struct Fields {
     /// Empty for the zone itself.
-    pub(crate) name: String,
-    pub(crate) kind: String,
+    pub name: String,
+    pub kind: String,
     /// Empty if there is none.
-    pub(crate) ttl: String,
+    pub ttl: String,
     /// It starts with any priority, weight and port.
-    pub(crate) value: String,
+    pub value: String,
 }
 
 /// What a table has in one row.

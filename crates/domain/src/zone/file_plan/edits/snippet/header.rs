@@ -7,7 +7,7 @@ use super::columns::{Columns, Sample};
 use super::fields::{Fields, Found};
 use super::titles::Column;
 use super::{ignored, words};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 pub(super) struct Header {
     /// A space stands for two or more, which is what a terminal makes of tabs.

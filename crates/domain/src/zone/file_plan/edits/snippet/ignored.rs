@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use super::cells::{self, WORDS_FOR_RECORD, is_among};
 use super::titles::Column;
 use super::words;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::excerpt;
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::excerpt;
 
 #[rustfmt::skip]
 const REMOVE: [&str; 29] = [
@@ -229,8 +229,8 @@ mod tests {
 
     use super::super::columns::{Columns, Sample};
     use super::super::{Input, read};
-    use crate::domain::dns::name::Name;
-    use crate::domain::dns::zonefile::Findings;
+    use crate::dns::name::Name;
+    use crate::dns::zonefile::Findings;
 
     /// A text, and its numbers of errors and warnings. `→` is a tab, and ` | ` separates lines.
     #[rustfmt::skip]

@@ -5,7 +5,7 @@ use super::columns::{Columns, Sample};
 use super::fields::Found;
 use super::titles::Column;
 use super::words;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 const MAX_LABEL_CHARS: usize = 48;
 

@@ -4,8 +4,8 @@ use super::cells::{self, Entry, first_word, is_among};
 use super::row::{Completed, Row};
 use super::words::{self, MAX_HEAD_WORDS};
 use super::{Context, value};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::zone::record_rules::is_text;
+use crate::dns::record_type::RecordType;
+use crate::zone::record_rules::is_text;
 
 const EXPECTED: &str = "write NAME [TTL] TYPE VALUE, or copy the table with its header row";
 const CLASSES: [&str; 2] = ["IN", "CLASS1"];

@@ -3,9 +3,9 @@
 use super::cells::is_among;
 use super::fields::Fields;
 use super::words;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::zonefile::excerpt;
-use crate::domain::zone::check::{named_host, text_of};
+use crate::dns::rdata::RData;
+use crate::dns::zonefile::excerpt;
+use crate::zone::check::{named_host, text_of};
 
 /// What instructions call the customer's domain, without hyphens and underscores.
 const DOMAINS: [&str; 6] =

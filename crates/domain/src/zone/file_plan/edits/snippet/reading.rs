@@ -8,11 +8,11 @@ use super::labels::{self, Labelled};
 use super::row::{Completed, Row};
 use super::titles::{self, Column};
 use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, words};
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::{complete_name, parse_seconds};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, Reader, excerpt, to_text};
+use crate::dns::name::Name;
+use crate::dns::rdata::{complete_name, parse_seconds};
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, Reader, excerpt, to_text};
 
 /// The lines that one row may take, and from which the content of columns is judged.
 const LOOKAHEAD: usize = 64;

@@ -3,16 +3,16 @@
 use super::cells::{self, is_among, unquoted};
 use super::fields::Fields;
 use super::{Context, placeholders};
-use crate::domain::dns::hostname::parse_owner;
-use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::RData;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{excerpt, split_record, to_text};
-use crate::domain::zone::check::{Code, spf, text_of};
-use crate::domain::zone::record_rules::{check_record, is_text, target_field};
-use crate::domain::zone::recordset_rules::{check_creatable, check_owner};
-use crate::domain::zone::typed;
+use crate::dns::hostname::parse_owner;
+use crate::dns::name::Name;
+use crate::dns::rdata::RData;
+use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
+use crate::dns::zonefile::{excerpt, split_record, to_text};
+use crate::zone::check::{Code, spf, text_of};
+use crate::zone::record_rules::{check_record, is_text, target_field};
+use crate::zone::recordset_rules::{check_creatable, check_owner};
+use crate::zone::typed;
 
 /// What instructions write in a table's name column if they mean the zone.
 const WORDS_FOR_APEX: [&str; 6] = ["blank", "empty", "none", "root", "apex", "n/a"];

@@ -6,9 +6,9 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::domain::dns::hostname::parse_owner;
-use crate::domain::zone::record_rules::check_record;
-use crate::domain::zone::typed;
+use crate::dns::hostname::parse_owner;
+use crate::zone::record_rules::check_record;
+use crate::zone::typed;
 
 const APEX: &str = "example.org.";
 
@@ -417,8 +417,7 @@ $ORIGIN lab
 $GENERATE 1-2 h$.rack A 192.0.2.$
 @ CNAME h1.rack
 "#;
-    let file =
-        crate::domain::dns::zonefile::parse(&text.replace('→', "\t"), Some(&Name::parse(APEX).unwrap()));
+    let file = crate::dns::zonefile::parse(&text.replace('→', "\t"), Some(&Name::parse(APEX).unwrap()));
     assert_eq!(records(text), Ok(file.unwrap().records));
 }
 

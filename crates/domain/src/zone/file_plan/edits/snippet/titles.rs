@@ -1,7 +1,7 @@
 //! The titles of columns and the labels of lines, in several languages.
 
 use super::words::leading_types;
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 /// A longer text is no title, whatever it starts with.
 const MAX_TITLE_BYTES: usize = 200;

@@ -2,10 +2,10 @@
 
 use super::cells::{self, is_among, is_blank};
 use super::row::Row;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::zonefile::split_record;
-use crate::domain::zone::check::spf;
-use crate::domain::zone::record_rules::{is_text, target_field};
+use crate::dns::record_type::RecordType;
+use crate::dns::zonefile::split_record;
+use crate::zone::check::spf;
+use crate::zone::record_rules::{is_text, target_field};
 
 /// A lower number in a column of its own is a priority.
 const MIN_TTL: u32 = 60;

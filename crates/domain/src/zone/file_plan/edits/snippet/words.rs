@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::cells::{WORDS_FOR_RECORD, is_among};
-use crate::domain::dns::record_type::RecordType;
+use crate::dns::record_type::RecordType;
 
 const PUNCTUATION: [char; 11] = ['.', ',', ':', ';', '!', '?', '(', ')', '*', '`', '\''];
 const BULLETS: [&str; 5] = ["-", "*", "+", ">", "\u{2022}"];
