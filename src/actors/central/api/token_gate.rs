@@ -19,6 +19,7 @@ use super::file_changes::{ApplyFileChanges, ApplyUndo};
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
+use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
 use super::warnings::{CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
@@ -39,6 +40,7 @@ const WITHIN_RULES: &[&str] = &[
     CheckZone::NAME,
     CheckWrite::NAME,
     GetZoneQuotas::NAME,
+    GetPropagation::NAME,
     GetZoneStatus::NAME,
     FindZoneChanges::NAME,
     FindChanges::NAME,

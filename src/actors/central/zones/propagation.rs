@@ -19,7 +19,9 @@ use ordain_store::{StoreError, Tx};
 
 use super::apex_ns::server_names;
 use crate::actors::central::CentralService;
-use crate::actors::central::api::propagation::{PropagationStatus, ReportProblems, ServerStatus};
+use crate::actors::central::api::propagation::{
+    GetPropagation, PropagationStatus, ReportProblems, ServerStatus,
+};
 use crate::actors::central::api::warnings::GetZoneWarnings;
 use crate::actors::central::api::zone_status::{GetZoneStatus, ZoneStatus};
 use crate::actors::central::error::CentralError;
@@ -74,6 +76,13 @@ impl Handle<GetZoneStatus> for CentralService {
             generation: Some(zone.progress.generation),
             propagated: Some(zone.progress.propagated),
         }))
+    }
+}
+
+impl Handle<GetPropagation> for CentralService {
+    async fn handle(&self, cx: &Cx, GetPropagation(id): GetPropagation) -> Result<PropagationStatus, Fault> {
+        let zone = self.visible_zone(cx, id).await?;
+        self.propagation_status(cx, &zone).await
     }
 }
 

@@ -17,6 +17,7 @@ use crate::rpcs;
 
 rpcs! { Central;
     "zone_problems"   ReportProblems => (),                repeatable, key = zone_id;
+    "get_propagation" GetPropagation => PropagationStatus, repeatable;
     "get_propagation_overview" GetPropagationOverview => PropagationOverview, repeatable;
     "get_activity" GetActivity => Vec<ActivityStep>, repeatable;
 }
@@ -34,7 +35,11 @@ pub struct ReportProblems {
     pub answers: Vec<(NameserverId, Answer)>,
 }
 
-/// What workers last saw of a zone on its name servers.
+/// Returns what workers last saw of a zone on its name servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GetPropagation(pub ZoneId);
+
+/// The reply to [`GetPropagation`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PropagationStatus {
     /// The zone's status.
