@@ -3,9 +3,12 @@
 ALTER TABLE recordsets ADD COLUMN source TEXT;
 
 -- TYPE240 is ALIAS. Every address at its name comes from it, whatever the description says.
-UPDATE recordsets SET source = 'alias'
+UPDATE recordsets SET source = 'alias', description = 'Addresses of the ALIAS record'
 WHERE managed AND kind IN ('A', 'AAAA')
   AND (zone_id, name_key) IN (SELECT zone_id, name_key FROM recordsets WHERE kind = 'TYPE240');
+
+-- A copy of the database must not take these rows for writes of 0.7.0.
+UPDATE recordsets SET source = 'other' WHERE source IS NULL AND managed AND description = 'Addresses of the ALIAS record';
 
 -- The description of an address that the pool has released lists the records, unless the owner has changed them.
 UPDATE recordsets SET source = CASE WHEN managed THEN 'name_server' ELSE 'former_name_server' END
@@ -34,7 +37,8 @@ WHEN NEW.source IS OLD.source AND NEW.kind IN ('A', 'AAAA')
 BEGIN
     UPDATE recordsets SET source = CASE
         WHEN NEW.managed AND NEW.description = 'Address of a name server of the pool' THEN 'name_server'
-        WHEN NEW.source = 'name_server' AND NEW.description GLOB 'A former name server of the pool had *'
+        WHEN NEW.source IN ('name_server', 'former_name_server') AND NEW.description = 'A former name server of the pool had '
+            || (SELECT group_concat(value, ' ') FROM (SELECT DISTINCT value FROM json_each(NEW.records) ORDER BY value))
             THEN 'former_name_server'
         ELSE 'other' END
     WHERE id = NEW.id;

@@ -70,10 +70,11 @@ async fn migration_fills_the_source() {
     for (id, source) in expected {
         let set = stored(store, &zone, id).await;
         assert_eq!((set.source.as_str(), set.version), (source, 1), "{set:?}");
+        assert!(source != "alias" || set.description.as_deref() == Some(ALIAS), "{set:?}");
     }
     let sql = "SELECT id FROM recordsets WHERE source IS NOT NULL";
     let rewritten = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap();
-    assert_eq!(rewritten.len(), 4);
+    assert_eq!(rewritten.len(), 5);
     assert_derived(store, "the migration").await;
 }
 
@@ -96,6 +97,7 @@ async fn source_follows_the_writes_of_a_release_without_the_column() {
         ("an administrator edits it", true, ALIAS, ADDRESSES, "name_server"),
         ("the pool releases it", false, FORMER, ADDRESSES, "former_name_server"),
         ("the owner sets a TTL", false, FORMER, ADDRESSES, "former_name_server"),
+        ("a tool reorders it", false, FORMER, r#"["192.0.2.10","192.0.2.9"]"#, "former_name_server"),
         ("the pool takes it back", true, POOL, ADDRESSES, "name_server"),
         ("the pool releases it again", false, FORMER, ADDRESSES, "former_name_server"),
         ("the owner edits it", false, FORMER, EDITED, "other"),

@@ -107,7 +107,8 @@ pub(crate) fn is_open_to_pool(set: &Recordset) -> bool {
 /// Returns `after` with the source that it has once it replaces `before`.
 pub(crate) fn with_source_after_write(before: Option<&Recordset>, after: Recordset) -> Recordset {
     let is_edited = |old: &Recordset| {
-        !old.managed && (&old.records, &old.description) != (&after.records, &after.description)
+        let has_other_records = BTreeSet::from_iter(&old.records) != BTreeSet::from_iter(&after.records);
+        !old.managed && (has_other_records || old.description != after.description)
     };
     match (after.source.0, after.managed) {
         (Kind::Alias, true) => give_to_alias(after),

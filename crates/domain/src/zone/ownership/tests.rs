@@ -135,12 +135,15 @@ fn source_after_a_write() {
         ("address", "holder", "other", true),
         ("sink", "description", "other", false),
         ("former address", "nothing", "former_name_server", true),
+        ("former address", "order", "former_name_server", true),
         ("former address", "records", "other", true),
         ("former address", "description", "other", false),
     ] {
-        let old = recordset(existing, &zone);
+        let old =
+            Recordset { records: vec!["192.0.2.1".into(), "192.0.2.2".into()], ..recordset(existing, &zone) };
         let mut new = old.clone();
         match change {
+            "order" => new.records.reverse(),
             "description" => new.description = Some("edited".into()),
             "records" => new.records.push("more".into()),
             "holder" => new.managed = false,
