@@ -256,6 +256,16 @@ fn output_keeps_unknown_fields() {
 }
 
 #[test]
+fn import_task_of_designate_needs_no_findings() {
+    let task = json!({"id": "t1", "status": "COMPLETE", "message": "imported", "zone_id": "z1"});
+    let api = MockApi::start([
+        ("POST /v2/zones/tasks/imports", json!({"id": "t1"})),
+        ("GET /v2/zones/tasks/imports/t1", task),
+    ]);
+    assert!(api.run(0, "zone import file").contains("COMPLETE"));
+}
+
+#[test]
 fn busy_server_is_asked_for_a_plan_again_and_then_fails_the_zone() {
     const EDIT: &str = "POST /v2/zones/z1/plans";
     let session = ("GET /v2/session", json!({"project_id": null}));
