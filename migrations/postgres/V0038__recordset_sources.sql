@@ -1,4 +1,4 @@
--- What has written an A or AAAA recordset; domain/zone/ownership/source.rs has the values. NULL means the same as
+-- What has written an A or AAAA recordset; the domain's ownership rule has the values. NULL means the same as
 -- 'other', in a row that an earlier release wrote, so only the few rows of aliases and name servers are rewritten.
 ALTER TABLE recordsets ADD COLUMN source TEXT COLLATE "C";
 
@@ -10,15 +10,8 @@ WHERE managed AND kind IN ('A', 'AAAA')
 -- A copy of the database must not take these rows for writes of 0.7.0.
 UPDATE recordsets SET source = 'other' WHERE source IS NULL AND managed AND description = 'Addresses of the ALIAS record';
 
--- The description of an address that the pool has released lists the records, unless the owner has changed them.
-UPDATE recordsets SET source = CASE WHEN managed THEN 'name_server' ELSE 'former_name_server' END
-WHERE description IS NOT NULL AND source IS NULL AND kind IN ('A', 'AAAA') AND CASE
-    WHEN managed THEN description = 'Address of a name server of the pool'
-    WHEN description LIKE 'A former name server of the pool had %' THEN
-        description = 'A former name server of the pool had '
-            || (SELECT string_agg(a, ' ' ORDER BY a COLLATE "C")
-                FROM (SELECT DISTINCT json_array_elements_text(records::json) AS a) addresses)
-    END;
+UPDATE recordsets SET source = 'name_server'
+WHERE managed AND source IS NULL AND kind IN ('A', 'AAAA') AND description = 'Address of a name server of the pool';
 
 -- Release 0.7.0 does not know the column, and names the source in the description. These triggers fill the column for
 -- its writes during a rolling upgrade. Later releases never insert NULL, and change the source together with `managed`.
@@ -27,10 +20,6 @@ BEGIN
     UPDATE recordsets SET source = CASE
         WHEN NEW.managed AND NEW.description = 'Addresses of the ALIAS record' THEN 'alias'
         WHEN NEW.managed AND NEW.description = 'Address of a name server of the pool' THEN 'name_server'
-        WHEN NEW.source IN ('name_server', 'former_name_server') AND NEW.description = 'A former name server of the pool had '
-            || (SELECT string_agg(a, ' ' ORDER BY a COLLATE "C")
-                FROM (SELECT DISTINCT json_array_elements_text(NEW.records::json) AS a) addresses)
-            THEN 'former_name_server'
         ELSE 'other' END
     WHERE id = NEW.id;
     RETURN NULL;
@@ -41,8 +30,6 @@ CREATE TRIGGER recordsets_source_insert AFTER INSERT ON recordsets FOR EACH ROW
         AND NEW.description IN ('Addresses of the ALIAS record', 'Address of a name server of the pool'))
     EXECUTE FUNCTION fill_recordset_source();
 
-CREATE TRIGGER recordsets_source_update AFTER UPDATE OF managed, records, description ON recordsets FOR EACH ROW
-    WHEN (NEW.source IS NOT DISTINCT FROM OLD.source AND NEW.kind IN ('A', 'AAAA')
-        AND (NEW.managed <> OLD.managed OR NEW.source = 'former_name_server'
-            AND (NEW.records <> OLD.records OR NEW.description IS DISTINCT FROM OLD.description)))
+CREATE TRIGGER recordsets_source_update AFTER UPDATE OF managed ON recordsets FOR EACH ROW
+    WHEN (NEW.source IS NOT DISTINCT FROM OLD.source AND NEW.kind IN ('A', 'AAAA') AND NEW.managed <> OLD.managed)
     EXECUTE FUNCTION fill_recordset_source();

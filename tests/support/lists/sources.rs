@@ -14,7 +14,6 @@ const ALIAS: &str = "Addresses of the ALIAS record";
 const POOL: &str = "Address of a name server of the pool";
 const FORMER: &str = "A former name server of the pool had 192.0.2.10 192.0.2.9";
 const ADDRESSES: &str = r#"["192.0.2.9","192.0.2.10"]"#;
-const EDITED: &str = r#"["192.0.2.9"]"#;
 
 async fn new_zone(store: &Store) -> Zone {
     let zone = zone("one.example.");
@@ -57,8 +56,7 @@ async fn migration_fills_the_source() {
         (("app", "A", true, ALIAS, ADDRESSES), "alias"),
         (("app", "AAAA", true, "an administrator has edited this", r#"["2001:db8::1"]"#), "alias"),
         (("ns", "A", true, POOL, ADDRESSES), "name_server"),
-        (("former", "A", false, FORMER, ADDRESSES), "former_name_server"),
-        (("edited", "A", false, FORMER, EDITED), "other"),
+        (("former", "A", false, FORMER, ADDRESSES), "other"),
         (("user-1", "A", false, ALIAS, ADDRESSES), "other"),
         (("user-2", "A", false, POOL, ADDRESSES), "other"),
         (("sink", "A", true, ALIAS, ADDRESSES), "other"),
@@ -74,7 +72,7 @@ async fn migration_fills_the_source() {
     }
     let sql = "SELECT id FROM recordsets WHERE source IS NOT NULL";
     let rewritten = store.read(|tx| tx.query(sql.into(), Vec::new())).await.unwrap();
-    assert_eq!(rewritten.len(), 5);
+    assert_eq!(rewritten.len(), 4);
     assert_derived(store, "the migration").await;
 }
 
@@ -95,12 +93,9 @@ async fn source_follows_the_writes_of_a_release_without_the_column() {
     for (step, managed, description, records, source) in [
         ("the pool fills it", true, POOL, ADDRESSES, "name_server"),
         ("an administrator edits it", true, ALIAS, ADDRESSES, "name_server"),
-        ("the pool releases it", false, FORMER, ADDRESSES, "former_name_server"),
-        ("the owner sets a TTL", false, FORMER, ADDRESSES, "former_name_server"),
-        ("a tool reorders it", false, FORMER, r#"["192.0.2.10","192.0.2.9"]"#, "former_name_server"),
+        ("the pool releases it", false, FORMER, ADDRESSES, "other"),
         ("the pool takes it back", true, POOL, ADDRESSES, "name_server"),
-        ("the pool releases it again", false, FORMER, ADDRESSES, "former_name_server"),
-        ("the owner edits it", false, FORMER, EDITED, "other"),
+        ("the pool releases it again", false, FORMER, ADDRESSES, "other"),
     ] {
         let sql = format!(
             "UPDATE recordsets SET description = '{description}', records = '{records}', managed = {managed} \

@@ -29,8 +29,6 @@ use crate::zone::ownership::{give_to_pool, is_open_to_pool, release_from_pool};
 use crate::zone::recordset::Recordset;
 
 const ATTRIBUTE_PREFIX: &str = "ns_addresses_";
-/// That of the API, through which the owner may write a description back.
-const MAX_DESCRIPTION_LENGTH: usize = 160;
 pub const KINDS: [RecordType; 2] = [RecordType::A, RecordType::Aaaa];
 
 pub fn is_attribute(key: &str) -> bool {
@@ -170,13 +168,6 @@ pub fn correction(zone: &Name, name: &Name, kind: RecordType, listed: &BTreeSet<
     format!("run `{command}`, or correct `ns_addresses` of the pool")
 }
 
-/// Describes a recordset that the pool has released. Release 0.7.0 and migration V0038 recognise it by this text.
-fn former_description(set: &Recordset) -> Option<String> {
-    let addresses = Vec::from_iter(BTreeSet::from_iter(set.records.iter().map(String::as_str)));
-    let text = format!("A former name server of the pool had {}", addresses.join(" "));
-    Some(text).filter(|text| text.len() <= MAX_DESCRIPTION_LENGTH)
-}
-
 /// What a zone has at a name server's name.
 #[derive(Debug)]
 pub struct Host {
@@ -211,9 +202,7 @@ impl Host {
         let write = |kind: RecordType| {
             let before = self.pools_set(kind).cloned();
             let Some(addresses) = addresses else {
-                let released =
-                    |set| release_from_pool(Recordset { description: former_description(&set), ..set });
-                let after = before.clone().map(released);
+                let after = before.clone().map(release_from_pool);
                 return Write { before, after };
             };
             let of_kind = addresses.iter().filter(|ip| ip.is_ipv4() == (kind == RecordType::A));

@@ -87,7 +87,7 @@ pub fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset) -> Rec
     };
     let generation = zone.progress.generation;
     let (action, status) = zone.progress.of_recordset(generation, change, !after.records.is_empty());
-    Recordset { generation, change, action, status, ..with_source_after_write(before, after) }
+    Recordset { generation, change, action, status, ..with_source_after_write(after) }
 }
 
 /// Returns the last state of a deleted recordset, as responses and notifications show it.

@@ -13,6 +13,8 @@ use crate::zone::recordset::Recordset;
 const ALIAS_ADDRESSES: &str = "Addresses of the ALIAS record";
 const ALIAS_PLACEHOLDER: &str = "Keeps the name of the ALIAS record in existence";
 const NAME_SERVER_ADDRESS: &str = "Address of a name server of the pool";
+/// That of the API, through which the owner may write a description back.
+const MAX_DESCRIPTION_LENGTH: usize = 160;
 
 /// What has written an A or AAAA recordset. The default is that of all other recordsets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -25,8 +27,6 @@ enum Kind {
     Other,
     Alias,
     NameServer,
-    /// The pool has released the recordset, and its owner has not changed it.
-    FormerNameServer,
 }
 
 impl Source {
@@ -37,13 +37,12 @@ impl Source {
             Kind::Other => "other",
             Kind::Alias => "alias",
             Kind::NameServer => "name_server",
-            Kind::FormerNameServer => "former_name_server",
         }
     }
 
     /// Reads the stored form. An unknown text is a source of a later release, and counts as the default.
     pub fn from_text(text: &str) -> Self {
-        let known = [Kind::Alias, Kind::NameServer, Kind::FormerNameServer].map(Self);
+        let known = [Kind::Alias, Kind::NameServer].map(Self);
         known.into_iter().find(|source| source.as_str() == text).unwrap_or_default()
     }
 
@@ -57,7 +56,7 @@ impl Source {
     }
 }
 
-/// Who keeps a recordset current, whoever the caller is.
+/// Who keeps a recordset current. It does not depend on the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Manager {
     User,
@@ -76,7 +75,7 @@ impl Manager {
             _ if alias::is_placeholder(set.kind, &set.records) => Self::Alias,
             Kind::Alias => Self::Alias,
             Kind::NameServer => Self::Pool,
-            Kind::Other | Kind::FormerNameServer => Self::Other,
+            Kind::Other => Self::Other,
         }
     }
 }
@@ -94,27 +93,33 @@ pub(crate) fn give_to_pool(set: Recordset) -> Recordset {
     managed_by(Kind::NameServer, NAME_SERVER_ADDRESS, set)
 }
 
-/// Gives the addresses of a former name server to the zone's owner.
+/// Gives the addresses of a former name server to the zone's owner, with a description that lists them.
 pub(crate) fn release_from_pool(set: Recordset) -> Recordset {
-    Recordset { managed: false, source: Source(Kind::FormerNameServer), ..set }
+    Recordset { managed: false, source: Source::default(), description: former_description(&set), ..set }
 }
 
-/// Whether the pool manages the recordset, or has released it and may take it back.
+/// Whether the pool manages the recordset, or may take it back because it is as the pool has released it. The content
+/// decides that, because an undo or a rollback restores only the content.
 pub(crate) fn is_open_to_pool(set: &Recordset) -> bool {
-    set.source.0 == if set.managed { Kind::NameServer } else { Kind::FormerNameServer }
+    match Manager::of(set) {
+        Manager::Pool => true,
+        Manager::User => set.description.is_some() && set.description == former_description(set),
+        Manager::Alias | Manager::Other => false,
+    }
 }
 
-/// Returns `after` with the source that it has once it replaces `before`.
-pub(crate) fn with_source_after_write(before: Option<&Recordset>, after: Recordset) -> Recordset {
-    let is_edited = |old: &Recordset| {
-        let has_other_records = BTreeSet::from_iter(&old.records) != BTreeSet::from_iter(&after.records);
-        !old.managed && (has_other_records || old.description != after.description)
-    };
-    match (after.source.0, after.managed) {
-        (Kind::Alias, true) => give_to_alias(after),
-        (Kind::NameServer, true) => give_to_pool(after),
-        (Kind::FormerNameServer, false) if !before.is_some_and(is_edited) => after,
-        _ => Recordset { source: Source::default(), ..after },
+fn former_description(set: &Recordset) -> Option<String> {
+    let addresses = Vec::from_iter(BTreeSet::from_iter(set.records.iter().map(String::as_str)));
+    let text = format!("A former name server of the pool had {}", addresses.join(" "));
+    Some(text).filter(|text| text.len() <= MAX_DESCRIPTION_LENGTH)
+}
+
+/// Returns a recordset with the source and the description that it has after a write.
+pub(crate) fn with_source_after_write(set: Recordset) -> Recordset {
+    match (set.source.0, set.managed) {
+        (Kind::Alias, true) => give_to_alias(set),
+        (Kind::NameServer, true) => give_to_pool(set),
+        _ => Recordset { source: Source::default(), ..set },
     }
 }
 

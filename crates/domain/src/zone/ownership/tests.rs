@@ -134,16 +134,10 @@ fn source_after_a_write() {
         ("address", "records", "name_server", true),
         ("address", "holder", "other", true),
         ("sink", "description", "other", false),
-        ("former address", "nothing", "former_name_server", true),
-        ("former address", "order", "former_name_server", true),
-        ("former address", "records", "other", true),
-        ("former address", "description", "other", false),
     ] {
-        let old =
-            Recordset { records: vec!["192.0.2.1".into(), "192.0.2.2".into()], ..recordset(existing, &zone) };
+        let old = recordset(existing, &zone);
         let mut new = old.clone();
         match change {
-            "order" => new.records.reverse(),
             "description" => new.description = Some("edited".into()),
             "records" => new.records.push("more".into()),
             "holder" => new.managed = false,
@@ -156,6 +150,26 @@ fn source_after_a_write() {
             "{existing}, {change}"
         );
     }
+}
+
+#[test]
+fn pool_takes_back_a_former_address_that_is_as_it_was_released() {
+    let zone = zone("plain");
+    let addresses = |records: &[&str], set: &Recordset| Recordset {
+        records: records.iter().map(ToString::to_string).collect(),
+        ..set.clone()
+    };
+    let released = release_from_pool(addresses(&["192.0.2.1", "192.0.2.2"], &recordset("address", &zone)));
+    for (history, edits, expected) in [
+        ("reordered", &[["192.0.2.2", "192.0.2.1"]][..], true),
+        ("edited", &[["192.0.2.1", "192.0.2.3"]][..], false),
+        ("edited and undone", &[["192.0.2.1", "192.0.2.3"], ["192.0.2.1", "192.0.2.2"]][..], true),
+    ] {
+        let write =
+            |old: Recordset, records: &[&str; 2]| edit::written(&zone, Some(&old), addresses(records, &old));
+        assert_eq!(is_open_to_pool(&edits.iter().fold(released.clone(), write)), expected, "{history}");
+    }
+    assert!(is_open_to_pool(&edit::written(&zone, None, released)), "deleted and undone");
 }
 
 #[test]
