@@ -65,6 +65,8 @@ pub fn decode(mut bytes: Vec<u8>) -> Result<String, Finding> {
     if let Some((before, _)) = text.split_once('\0') {
         return Err(after(before, NUL_CHARACTER));
     }
+    // A tool that takes the mark for text writes its own before it.
+    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
     // DOS tools end a file with Ctrl-Z.
     if text.ends_with('\u{1a}') {
         text.pop();
@@ -122,7 +124,9 @@ mod tests {
     #[test]
     fn byte_order_mark_names_the_encoding_and_is_removed() {
         let marked = format!("\u{feff}{TEXT}");
-        for file in utf16(&marked).into_iter().chain([marked.into_bytes(), TEXT.into()]) {
+        let marked_twice = format!("\u{feff}{marked}");
+        let others = [marked.clone().into_bytes(), marked_twice.clone().into_bytes(), TEXT.into()];
+        for file in utf16(&marked).into_iter().chain(utf16(&marked_twice)).chain(others) {
             assert_eq!(decode(file).unwrap(), TEXT);
         }
         assert_eq!(decode(b"\xef\xbb\xbfa TXT \xfc".to_vec()).unwrap(), "a TXT \\252");
