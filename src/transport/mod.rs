@@ -83,8 +83,6 @@ pub(crate) use message::{Handle, LaneKey, Older};
 pub use message::{Message, Service};
 pub(crate) use mixed::Mixed;
 pub(crate) use open::Open;
-#[cfg(test)]
-pub(crate) use payload::Body;
 pub(crate) use payload::{Parcel, Payload, Want};
 pub(crate) use routes::Routes;
 pub(crate) use routes::{Handling, Run};

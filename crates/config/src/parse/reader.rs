@@ -37,14 +37,14 @@ impl fmt::Display for ValidationError {
 
 /// A declared section or key.
 #[derive(Debug)]
-pub enum Line {
+pub(crate) enum Line {
     Section { path: String, about: &'static str },
     Key { path: String, key: &'static str, about: &'static str, default: Fallback, value: Option<String> },
 }
 
 /// The default of a key, or an example if it has none, as TOML.
 #[derive(Debug)]
-pub enum Fallback {
+pub(crate) enum Fallback {
     Default(String),
     Nothing { example: String },
 }
@@ -58,7 +58,7 @@ pub(crate) struct Findings {
 
 /// A section (TOML table) being read.
 #[derive(Debug)]
-pub struct Section<'f> {
+pub(crate) struct Section<'f> {
     path: String,
     unread: Map<String, Value>,
     known: Vec<&'static str>,
@@ -139,7 +139,7 @@ impl<'f> Section<'f> {
     }
 
     /// Reads a subsection described by `about`.
-    pub fn section<T>(
+    pub(crate) fn section<T>(
         &mut self,
         key: &'static str,
         about: &'static str,
@@ -162,7 +162,7 @@ impl<'f> Section<'f> {
     }
 
     /// Leaves a row of `section!` to `read`, which gets the row's key and description.
-    pub fn custom<T>(
+    pub(crate) fn custom<T>(
         &mut self,
         key: &'static str,
         read: impl FnOnce(&mut Section<'_>, &'static str, &'static str) -> T,
@@ -186,17 +186,17 @@ impl<'f> Section<'f> {
     }
 
     /// The sections and keys that have been read so far, in the whole tree.
-    pub fn lines(&self) -> &[Line] {
+    pub(crate) fn lines(&self) -> &[Line] {
         &self.findings.lines
     }
 
     /// Whether a key that has not been read yet is set.
-    pub fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.unread.get(key).is_some_and(|value| !value.is_null())
     }
 
     /// Reads a key that has a default.
-    pub fn get<T: Setting>(&mut self, key: &'static str, default: T, about: &'static str) -> T {
+    pub(crate) fn get<T: Setting>(&mut self, key: &'static str, default: T, about: &'static str) -> T {
         let given = self.given(key);
         let fallback = Fallback::Default(default.print());
         let value = given.unwrap_or(default);
@@ -211,7 +211,7 @@ impl<'f> Section<'f> {
     }
 
     /// Reads a number and checks that it is in `range`.
-    pub fn within<T>(
+    pub(crate) fn within<T>(
         &mut self,
         key: &'static str,
         default: T,
@@ -241,7 +241,7 @@ impl<'f> Section<'f> {
     }
 
     /// Reads an optional key. The sample file shows `example`.
-    pub fn optional<T: Setting>(
+    pub(crate) fn optional<T: Setting>(
         &mut self,
         key: &'static str,
         example: impl Into<T>,
@@ -260,7 +260,7 @@ impl<'f> Section<'f> {
     }
 
     /// Reads an optional key without listing it in the sample file.
-    pub fn given<T: Setting>(&mut self, key: &'static str) -> Option<T> {
+    pub(crate) fn given<T: Setting>(&mut self, key: &'static str) -> Option<T> {
         match T::read(&self.take(key)?) {
             Ok(value) => Some(value),
             Err(problem) => {
@@ -271,13 +271,13 @@ impl<'f> Section<'f> {
     }
 
     /// Reads a required key. If it returns `None`, an error has been recorded.
-    pub fn required<T: Setting>(&mut self, key: &'static str) -> Option<T> {
+    pub(crate) fn required<T: Setting>(&mut self, key: &'static str) -> Option<T> {
         self.check(key, self.has(key), || String::from("is missing"));
         self.given(key)
     }
 
     /// Reads an optional list of sections, skipping items for which `read` returns `None`.
-    pub fn items<T>(
+    pub(crate) fn items<T>(
         &mut self,
         key: &'static str,
         read: impl FnMut(&mut Section<'_>) -> Option<T>,
@@ -287,13 +287,17 @@ impl<'f> Section<'f> {
     }
 
     /// Reads an optional subsection.
-    pub fn map<T>(&mut self, key: &'static str, read: impl FnOnce(&mut Section<'_>) -> T) -> Option<T> {
+    pub(crate) fn map<T>(
+        &mut self,
+        key: &'static str,
+        read: impl FnOnce(&mut Section<'_>) -> T,
+    ) -> Option<T> {
         let value = self.take(key)?;
         Some(read_section(join(&self.path, key), value, self.findings, read))
     }
 
     /// Reads an optional map of arbitrary keys to scalars, converting the values to strings.
-    pub fn texts(&mut self, key: &'static str) -> Option<BTreeMap<String, String>> {
+    pub(crate) fn texts(&mut self, key: &'static str) -> Option<BTreeMap<String, String>> {
         let mut texts = BTreeMap::new();
         let Value::Object(map) = self.take(key)? else {
             self.check(key, false, || String::from("expected a map of keys and values"));
@@ -315,7 +319,7 @@ impl<'f> Section<'f> {
     }
 
     /// Records an error for `key` unless `valid` is true.
-    pub fn check(&mut self, key: &str, valid: bool, problem: impl FnOnce() -> String) {
+    pub(crate) fn check(&mut self, key: &str, valid: bool, problem: impl FnOnce() -> String) {
         if !valid {
             self.findings.errors.push(ValidationError { path: join(&self.path, key), problem: problem() });
         }

@@ -77,7 +77,7 @@ macro_rules! section {
         }
 
         impl $name {
-            pub fn read(
+            pub(crate) fn read(
                 s: &mut $crate::parse::reader::Section<'_>,
                 $($parameter: $parameter_type,)?
             ) -> Self {

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::duration;
 
 /// A type that can be used as a configuration value.
-pub trait Setting: Sized {
+pub(crate) trait Setting: Sized {
     /// Parses the value.
     ///
     /// # Errors
