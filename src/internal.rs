@@ -53,10 +53,6 @@ pub mod actors {
     pub mod sink {
         pub use crate::actors::sink::SinkService;
         pub use crate::actors::sink::plan::Planner;
-
-        pub mod api {
-            pub use crate::actors::sink::api::{Effect, Report};
-        }
     }
 
     pub mod worker {

@@ -118,5 +118,5 @@ pub mod remote {
 
 /// The database of a deployment.
 pub mod store {
-    pub use ordain_store::{Store, StoreError};
+    pub use ordain_store::{Mode, Row, Store, StoreError, Tx, Value};
 }

@@ -11,6 +11,7 @@ use crate::transport::Service;
 
 /// Marker type that addresses the sink service.
 #[derive(Debug, Clone, Copy)]
+#[doc(hidden)]
 pub struct Sink;
 
 impl Service for Sink {
@@ -26,6 +27,7 @@ rpcs! { @visibility pub(crate), Sink;
 /// Processes one notification as if the broker had delivered it. The caller gets the reasons for a rejection, and
 /// nothing is dead-lettered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Inject {
     /// The JSON message, with or without the envelope.
     pub body: String,

@@ -12,7 +12,7 @@
 //! - An unavailable central or a database error never causes a dead letter: the notification waits.
 //! - The sink keeps no state besides zone names, so any number of instances can share a queue.
 
-pub(crate) mod api;
+pub mod api;
 mod change;
 mod handlers;
 mod notification;
