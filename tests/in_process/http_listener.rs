@@ -51,7 +51,8 @@ async fn listen(settings: ApiSettings) -> Listening {
         health: HealthCheck::default(),
         telemetry: Telemetry::default(),
     };
-    let mut api = Api::from_settings(&Settings::default(), dependencies);
+    let open_to_all = Settings::from_tree(serde_json::json!({"auth": {"strategy": "none"}})).unwrap();
+    let mut api = Api::from_settings(&open_to_all, dependencies);
     api.settings = settings;
     let api = Arc::new(api);
     let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
