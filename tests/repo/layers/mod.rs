@@ -106,7 +106,7 @@ fn file_paths_map_to_modules() {
     for (file, module) in [
         ("src/actors/central/mod.rs", "actors::central"),
         ("src/lib.rs", ""),
-        ("crates/runtime/src/clock.rs", "clock"),
+        ("src/internal.rs", "internal"),
     ] {
         assert_eq!(module_of(Path::new(file)).join("::"), module);
     }
