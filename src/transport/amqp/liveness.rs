@@ -257,7 +257,7 @@ async fn count(
     tokio::time::timeout(QUERY_TIMEOUT, counting).await.ok()?.ok()
 }
 
-/// True if the broker reports that the instance's queue does not exist.
+/// True if the broker reports that the instance's exchange, which is deleted with its queue, does not exist.
 async fn is_missing(
     session: &Session,
     cached_channel: &mut Option<Channel>,
@@ -269,14 +269,9 @@ async fn is_missing(
             Some(channel) => channel,
             None => session.channel().await?,
         };
-        // The broker closes the channel if the exchange or queue is missing.
-        match topology.check_own_exchange(&channel, at).await {
-            Ok(()) => *cached_channel = Some(channel),
-            Err(error) if topology::is_not_found(&error) => {
-                topology.check_own_queue(&session.channel().await?, at).await?;
-            }
-            Err(error) => return Err(error),
-        }
+        // The broker closes the channel if the exchange is missing.
+        topology.check_own_exchange(&channel, at).await?;
+        *cached_channel = Some(channel);
         lapin::Result::Ok(())
     };
     match tokio::time::timeout(QUERY_TIMEOUT, checking).await {

@@ -183,13 +183,6 @@ impl Topology {
         channel.exchange_declare(self.own(at), ExchangeKind::Fanout, passive, FieldTable::default()).await
     }
 
-    /// Fails if an instance's queue does not exist. A stopping instance has deleted its exchange, but keeps its queue
-    /// until it has answered.
-    pub(super) async fn check_own_queue(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
-        let passive = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
-        channel.queue_declare(self.own(at), passive, FieldTable::default()).await.map(drop)
-    }
-
     /// Binds the shared queue, and the instance's private queue `own`. Its exchange is deleted with that queue.
     pub(super) async fn bind_instance(
         &self,

@@ -85,18 +85,3 @@ pub(crate) async fn dropping_the_mount_closes_at_once(bench: Bench) {
     assert_eq!(bench.probe().call(&patient(), PassGate(1)).await, Err(Fault::unreachable("probe")));
     assert!(!mounted.inbox.is_up());
 }
-
-/// A caller does not take an instance for lost while it drains.
-pub(crate) async fn a_drain_answers_a_long_addressed_call(bench: Bench) {
-    /// Longer than the AMQP transport takes to give up a call to a lost instance.
-    const WORK: Duration = Duration::from_secs(3);
-    let mounted = bench.mount(HostConfig::default()).await;
-    let instance = bench.probe().at(mounted.serving.endpoint().instance);
-    let call = spawn_local(async move { instance.call(&patient(), PassGate(1)).await });
-    until(|| mounted.inbox.reading().offered >= 1).await;
-    let drain = spawn_local(mounted.serving.drain(long_deadline()));
-    tokio::time::sleep(WORK).await;
-    mounted.state.open(1);
-    assert_eq!(call.await.ok(), Some(Ok(1)));
-    assert_eq!(drain.await.ok(), Some(Drained::Complete));
-}

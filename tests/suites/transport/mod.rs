@@ -137,8 +137,7 @@ macro_rules! transport_suite {
                 work_in_progress_is_bounded, equal_keys_run_in_order_one_at_a_time, those_of_a_lane_are_handled_together_if_they_can_be,
                 other_lanes_are_not_held_up, a_full_lane_refuses, a_panic_is_an_internal_fault,
                 a_killed_actor_is_replaced, what_may_be_done_is_retried_only_if_repeatable;
-            drain: a_drain_finishes_what_was_accepted, a_drain_answers_a_long_addressed_call,
-                a_drain_takes_nothing_new, a_drain_ends_at_its_deadline,
+            drain: a_drain_finishes_what_was_accepted, a_drain_takes_nothing_new, a_drain_ends_at_its_deadline,
                 dropping_the_mount_closes_at_once;
         );
     };
