@@ -173,7 +173,7 @@ mod tests {
             ]
         );
         let lists = "a: [['role:x', 'role:y'], 'role:z', ['@']]\nb: []\n";
-        assert_eq!(read(lists), [at("a", "(role:x and role:y) or role:z or (@)", 1), at("b", "", 2)]);
+        assert_eq!(read(lists), [at("a", "(role:x and role:y) or (role:z) or (@)", 1), at("b", "", 2)]);
         assert_eq!(read("# nothing\n"), []);
         assert_eq!(read(""), []);
         assert_eq!(read("{\"a\": \"@\"}"), [at("a", "@", 1)]);
