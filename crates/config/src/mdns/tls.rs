@@ -34,7 +34,7 @@ impl MdnsTlsConfig {
     }
 
     /// Checks that a listener has a certificate and its key.
-    pub fn checked(self, s: &mut Section<'_>) -> Self {
+    pub(crate) fn checked(self, s: &mut Section<'_>) -> Self {
         for (key, file) in [("cert_file", &self.cert_file), ("key_file", &self.key_file)] {
             s.check(key, file.is_some() || !self.listens(), || {
                 String::from("is required with listen_tls, listen_https or listen_quic")
