@@ -61,6 +61,7 @@ const ALL: &[Files] = files![
     "V0036__keys_of_tokens",
     "V0037__lowered_ttls",
     "V0038__recordset_sources",
+    "V0039__recovery",
 ];
 
 /// The latest schema version in this build.
