@@ -41,7 +41,8 @@ def stray_process(site: Cluster) -> Steps:
     settings = {key: value for key, value in site.settings(site.MAIN).items() if not key.startswith(left_out)}
     own = {"node.host": "stray", "api.listen": ["127.0.0.1:9001"], "mdns.listen": ["127.0.0.1:5354"]}
     write_config(site.work / "stray.toml", settings | own)
-    stray = site.spawn(f"ordain serve --config {site.work}/stray.toml", site.work / "stray.log")
+    of_unit = {"STATE_DIRECTORY": str(site.work / "stray.state")}
+    stray = site.spawn(f"ordain serve --config {site.work}/stray.toml", site.work / "stray.log", of_unit)
     expect_held_back("9001")
     fix = yield
     expect_held_back("9001")

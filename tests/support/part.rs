@@ -43,10 +43,23 @@ pub(crate) struct Surroundings {
     pub(crate) program: Option<String>,
 }
 
+impl Surroundings {
+    /// Those of a packaged unit on a host of its own, whose `StateDirectory` is `NAME.state` in `folder`.
+    pub(crate) fn of_unit(folder: &Path, name: &str) -> Self {
+        let directory = folder.join(format!("{name}.state")).display().to_string();
+        Self { variables: vec![(String::from("STATE_DIRECTORY"), directory)], ..Self::default() }
+    }
+}
+
 impl Part {
     /// Starts `services` with `settings`. The configuration and log files in `folder` are named after `name`.
     pub(crate) fn start(folder: &Path, name: &str, services: &str, settings: &str) -> Self {
         Self::start_in(folder, name, services, settings, Surroundings::default())
+    }
+
+    /// Like `start`, with a state folder. A central or mdns on PostgreSQL is a reported problem without one.
+    pub(crate) fn start_unit(folder: &Path, name: &str, services: &str, settings: &str) -> Self {
+        Self::start_in(folder, name, services, settings, Surroundings::of_unit(folder, name))
     }
 
     /// Like `start`, with launch overrides.

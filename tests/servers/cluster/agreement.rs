@@ -51,7 +51,7 @@ impl Plan {
 
     fn start_on(&self, database: &str, name: &str, services: &str, more: &str) -> Part {
         let settings = self.settings(name, &Rabbit::shared().url(), database, more);
-        Part::start(self.folder.path(), name, services, &settings)
+        Part::start_unit(self.folder.path(), name, services, &settings)
     }
 
     fn start(&self, name: &str, services: &str, more: &str) -> Part {

@@ -39,7 +39,7 @@ impl Site {
             free_port(),
             free_port()
         );
-        let mut main = Part::start(folder.path(), "main", ALL, &settings);
+        let mut main = Part::start_unit(folder.path(), "main", ALL, &settings);
         main.until_ready();
         let site = Self { main, shared_settings, folder };
         site.until_problems(&[]).await;
@@ -49,7 +49,7 @@ impl Site {
     fn start_stray(&self, services: &str, api: SocketAddr, more: &str) -> Part {
         let settings =
             format!("{}node.host = 'stray'\napi.listen = ['{api}']\n{more}\n", self.shared_settings);
-        Part::start(self.folder.path(), "stray", services, &settings)
+        Part::start_unit(self.folder.path(), "stray", services, &settings)
     }
 
     /// Waits until `status` lists exactly one problem for each text, as "LEVEL problem".

@@ -74,7 +74,8 @@ impl Fleet {
             };
             let name = format!("{service}{n}");
             let settings = format!("node.host = \"{name}\"\n{common}{own}\n");
-            let surroundings = Surroundings { program: Some(binary.to_owned()), ..Surroundings::default() };
+            let surroundings =
+                Surroundings { program: Some(binary.to_owned()), ..Surroundings::of_unit(folder, &name) };
             let mut part = Part::start_in(folder, &name, service, &settings, surroundings);
             if name == "central0" {
                 // It creates the pool; otherwise the first mdns would create one of its own.

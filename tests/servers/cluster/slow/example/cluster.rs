@@ -235,8 +235,9 @@ impl ExampleCluster {
         variables.push(("ORDAIN__HEALTH__LISTEN".into(), health.to_string()));
         variables
             .extend(changes.iter().map(|(name, value)| (format!("ORDAIN__{name}"), (*value).to_owned())));
-        let surroundings = Surroundings { variables, health: Some(health), ..Surroundings::default() };
         let (name, config) = (format!("{service}{number}"), example(&format!("{service}.toml")));
+        variables.extend(Surroundings::of_unit(self.folder.path(), &name).variables);
+        let surroundings = Surroundings { variables, health: Some(health), ..Surroundings::default() };
         let part = Part::start_from(self.folder.path(), &name, service, &config, surroundings);
         self.parts.insert((service, number), part);
     }
