@@ -16,8 +16,8 @@ pub mod config {
         NotificationsConfig, OidcConfig, Password, PayloadFormat, PolicyConfig, PoolWorkConfig, PostgresUrl,
         ProducerConfig, ProxyHeader, QuestionForm, QuotaDriver, RaftConfig, RateLimitConfig, RecoveryConfig,
         RefreshConfig, RegionUrl, SchedulerFilter, SchemaCeiling, SearchConfig, SecretKey, SecretsConfig,
-        Settings, Settings as Config, SharedSecret, SinkConfig, SoaConfig, TaskConfig, TaskName, TokenConfig,
-        TracesConfig, TransportConfig, TransportKind, ValidationError, WorkerConfig, XfrConfig,
+        Settings, Settings as Config, SharedSecret, SinkConfig, SoaConfig, StateFolder, TaskConfig, TaskName,
+        TokenConfig, TracesConfig, TransportConfig, TransportKind, ValidationError, WorkerConfig, XfrConfig,
         ZoneTasksConfig, ZonesConfig,
     };
 

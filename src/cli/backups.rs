@@ -67,7 +67,8 @@ fn print(line: &str) {
 
 impl Restore {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let (config, mut options) = (self.from.load()?, RestoreOptions::default());
+        let (mut config, mut options) = (self.from.load()?, RestoreOptions::default());
+        super::state_folder::find(&mut config);
         options.dry_run = self.dry_run;
         options.ignores_secrets = self.ignore_secrets;
         options.dnssec_keys = self.dnssec_keys.map(|keys| match keys {

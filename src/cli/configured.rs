@@ -123,7 +123,10 @@ impl Configured {
     fn read(&self, needs: Needs, with_database: bool) -> Result<(Settings, Vec<String>), ConfigError> {
         self.announce()?;
         let (mut settings, warnings) = match self.designate(self.base_file(), needs)? {
-            Some(loaded) => (loaded.settings, loaded.warnings),
+            Some(mut loaded) => {
+                loaded.settings.designate_state_path = loaded.state_path;
+                (loaded.settings, loaded.warnings)
+            }
             None if with_database => (self.sources().settings(needs)?, Vec::new()),
             None => (self.sources().settings(needs.ignoring_database())?, Vec::new()),
         };

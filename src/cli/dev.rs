@@ -41,7 +41,8 @@ impl Dev {
         std::fs::create_dir_all(&self.data_dir)
             .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
         let _lock = self.lock()?;
-        let config = self.settings(&Sources::dev(&self.data_dir))?;
+        let mut config = self.settings(&Sources::dev(&self.data_dir))?;
+        let _folder_lock = super::state_folder::provide(&mut config, ServiceName::WITHOUT_SINK);
         let has_console = config.api.console;
         let _logging = super::logging::start(&config, "ordain")?;
         super::database_name::log(&config.database.url);

@@ -26,7 +26,8 @@ impl Doctor {
         let mut processes = Vec::new();
         for (from, services) in self.from.per_process(self.services) {
             let services = if services.is_empty() { ServiceName::ALL.to_vec() } else { services };
-            let (settings, warnings) = from.of_services(&services)?;
+            let (mut settings, warnings) = from.of_services(&services)?;
+            super::state_folder::find_for(&mut settings, &services, from.own_file().as_deref());
             warnings.iter().for_each(super::warn);
             processes.push((settings, services, from.own_file()));
         }

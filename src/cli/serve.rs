@@ -49,9 +49,6 @@ impl Serve {
         let all = self.services.is_empty();
         let names: Vec<ServiceName> = if all { ServiceName::WITHOUT_SINK.to_vec() } else { self.services };
         let (mut settings, warnings) = self.from.of_services(&names)?;
-        if names.contains(&ServiceName::Mdns) {
-            super::state_folder::provide(&mut settings);
-        }
         self.log.apply(&mut settings.log);
         let program = self.program.as_deref().unwrap_or("ordain");
         let _logging = super::logging::start(&settings, program)?;
@@ -70,7 +67,7 @@ impl Serve {
         })
     }
 
-    fn launch(settings: Settings, names: &[ServiceName], all: bool) -> anyhow::Result<()> {
+    fn launch(mut settings: Settings, names: &[ServiceName], all: bool) -> anyhow::Result<()> {
         check_files(&settings).map_err(super::InvalidConfigFile)?;
         let mut services = Services::of(names);
         if names.contains(&ServiceName::Sink) || (all && !settings.sink.handlers.is_empty()) {
@@ -78,6 +75,7 @@ impl Serve {
             sink.planner(&settings).map_err(super::InvalidConfigFile)?;
             services = services.with_sink(sink);
         }
+        let _folder_lock = super::state_folder::provide(&mut settings, names);
         let isolation = isolation(settings.transport.kind, names);
         super::run_in_system(async move {
             let mut signals = Signals::new()?;

@@ -54,7 +54,7 @@ impl ServedDatabase {
 }
 
 pub(super) fn state_folder(settings: &Settings) -> Option<&PathBuf> {
-    settings.coordinator.state_path.as_ref().or(settings.mdns_state_path.as_ref())
+    settings.state_folder_path()
 }
 
 /// Where an mdns keeps its local copy, if it has one.

@@ -17,6 +17,7 @@ pub mod parse;
 mod process;
 mod producer;
 mod settings;
+mod state_folder;
 mod storage;
 mod worker;
 
@@ -54,6 +55,7 @@ pub use producer::{
     ZoneTasksConfig,
 };
 pub use settings::Settings;
+pub use state_folder::StateFolder;
 pub use storage::backup::BackupConfig;
 pub use storage::database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
 pub use storage::secrets::{SecretKey, SecretsConfig};

@@ -13,7 +13,8 @@ use super::{
     AliasConfig, ApiConfig, AuthConfig, BackupConfig, CentralConfig, CoordinatorConfig, CoordinatorKind,
     CorsConfig, DatabaseConfig, DatabaseUrl, DelegationConfig, DnssecConfig, HealthConfig, LogConfig,
     MdnsConfig, MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, PolicyConfig, ProducerConfig,
-    SecretsConfig, SinkConfig, TracesConfig, TransportConfig, TransportKind, ValidationError, WorkerConfig,
+    SecretsConfig, SinkConfig, StateFolder, TracesConfig, TransportConfig, TransportKind, ValidationError,
+    WorkerConfig,
 };
 
 /// The complete configuration.
@@ -77,8 +78,10 @@ pub struct Settings {
     /// Set by `ordain dev` and test worlds, and by no key. While the API listens only on loopback, the defaults then
     /// admit every client, every master and every native pool.
     pub is_for_testing: bool,
-    /// The state folder of mdns if `[coordinator] state_path` is unset. No key sets it; the binary takes it from systemd.
-    pub mdns_state_path: Option<PathBuf>,
+    /// The state folder of central and mdns.
+    pub state_folder: StateFolder,
+    /// Designate's `[DEFAULT] state_path`, if the binary has read Designate's files. No key sets it.
+    pub designate_state_path: Option<PathBuf>,
     /// What other processes compare with their own configuration.
     pub written: Written,
 }
@@ -155,7 +158,8 @@ impl Settings {
             metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),
             traces: root.section("traces", "OpenTelemetry traces.", TracesConfig::read),
             is_for_testing: false,
-            mdns_state_path: None,
+            state_folder: StateFolder::OfCoordinator,
+            designate_state_path: None,
             // Last, because it needs all keys.
             written: Written::new(root.lines(), lacks_strategy),
         }

@@ -16,7 +16,7 @@ use crate::deployment::served_database::state_folder;
 pub fn export_copy(settings: &Settings, target: &Path, print: Print<'_>) -> Result<(), BackupError> {
     let Some(folder) = state_folder(settings) else {
         return Err(BackupError::Refused(String::from(
-            "[coordinator] state_path is not set; run this on a host of mdns, with its configuration",
+            "no state folder was found; run this on a host of mdns, with its configuration, as root or as its user",
         )));
     };
     let file = folder.join(FILE_NAME);

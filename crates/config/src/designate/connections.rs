@@ -142,6 +142,15 @@ pub(super) fn state_path(m: &mut Mapper) -> String {
     found.map_or_else(|| DEFAULT_STATE_PATH.to_owned(), |found| found.value)
 }
 
+/// Like [`state_path`], but an invalid value is only a warning, because a process can run without a state folder.
+pub(super) fn optional_state_path(m: &mut Mapper) -> Option<String> {
+    let known = m.problems.len();
+    let path = state_path(m);
+    let Some(invalid) = m.problems.split_off(known).pop() else { return Some(path) };
+    m.warn(&invalid.place, &invalid.problem);
+    None
+}
+
 /// Converts an SQLAlchemy URL.
 fn database_url(url: &str) -> Result<String, String> {
     let form = "expected postgresql://USER:PASSWORD@HOST/DATABASE or sqlite:///PATH";

@@ -7,9 +7,9 @@ use std::net::{SocketAddr, ToSocketAddrs as _, UdpSocket};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::Role;
 use super::connections::state_path;
 use super::mapper::{Found, Mapper, text};
+use super::{COORDINATOR_FOLDER, Role};
 use crate::BrokerUrl;
 use crate::load::host_name;
 use crate::parse::broker_url::decode;
@@ -39,7 +39,7 @@ pub(super) fn map(m: &mut Mapper, role: Role, is_overridden: impl Fn(&str) -> bo
         peers.trim_end_matches('/').split(',').map(str::trim).filter(|peer| !peer.is_empty()).collect();
     m.set_from(KIND, &place, "raft");
     m.set_from(PEERS, &place, peers.clone());
-    let directory = format!("{}/ordain-coordinator", state_path(m));
+    let directory = format!("{}/{COORDINATOR_FOLDER}", state_path(m));
     m.set("coordinator.state_path", directory);
     let secret = login.split_once(':').map_or(login, |(_, secret)| secret);
     let parameters = query

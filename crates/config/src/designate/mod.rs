@@ -27,6 +27,9 @@ use super::load::{ConfigError, Sources, host_name};
 use super::parse::reader::read_tree;
 use super::{Settings, ValidationError};
 
+/// The name of the producers' `[coordinator] state_path` in Designate's `state_path`.
+pub const COORDINATOR_FOLDER: &str = "ordain-coordinator";
+
 /// One argument of the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
@@ -128,6 +131,8 @@ pub struct Loaded {
     pub settings: Settings,
     /// Options that have no effect, or another one than in Designate.
     pub warnings: Vec<String>,
+    /// `[DEFAULT] state_path`, unless its value is invalid.
+    pub state_path: Option<PathBuf>,
     /// The keys that are set, including secrets.
     tree: Value,
 }
@@ -173,6 +178,7 @@ impl Files {
         keystone::map(&mut mapper);
         services::map(&mut mapper);
         coordination::map(&mut mapper, needs.coordinator, |key| has(&above, key) || has(&overridden, key));
+        let state_path = connections::optional_state_path(&mut mapper).map(PathBuf::from);
         let Mapper { options, mut tree, origins, mut problems, mut warnings } = mapper;
         if let Some(base) = base {
             let failed = problems.iter().map(|problem| (&problem.key, &problem.place));
@@ -214,7 +220,7 @@ impl Files {
             Some(hint) => format!("{place} has no effect: {hint}"),
             None => format!("{place} has no effect"),
         }));
-        Ok(Loaded { settings, warnings, tree })
+        Ok(Loaded { settings, warnings, state_path, tree })
     }
 }
 

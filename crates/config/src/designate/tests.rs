@@ -204,6 +204,21 @@ fn substitutes_references() {
 }
 
 #[test]
+fn state_path_is_read_without_coordination() {
+    for (option, expected) in [
+        ("", Some("/var/lib/designate")),
+        ("state_path = /srv/dns", Some("/srv/dns")),
+        ("state_path = $typo", None),
+    ] {
+        let text = format!("[DEFAULT]\n{option}\n[storage:sqlalchemy]\nconnection = postgresql://dns@db/dns");
+        let loaded = load(&text, Needs::of_services(&["mdns"])).unwrap();
+        assert_eq!(loaded.state_path.as_deref().and_then(|path| path.to_str()), expected);
+        let is_warned_of = loaded.warnings.concat().contains("state_path");
+        assert_eq!(is_warned_of, expected.is_none(), "{:?}", loaded.warnings);
+    }
+}
+
+#[test]
 fn a_problem_stops_only_the_services_that_need_the_option() {
     let text = "[storage:sqlalchemy]\nconnection = mysql+pymysql://dns:hush@db/dns\n\
                 [coordination]\nbackend_url = redis://:hush@cache:6379";

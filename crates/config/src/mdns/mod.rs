@@ -60,7 +60,7 @@ section! {
         /// from the database when they are queried.
         pub max_memory: usize = custom(|s, key, about| s.get(key, Bytes(1 << 30), about).0);
         check("max_memory", max_memory >= 1 << 16, "must be at least 64KiB");
-        /// On PostgreSQL, keep a copy of all zones in [coordinator] state_path, and answer from it while the
+        /// On PostgreSQL, keep a copy of all zones in the state folder, and answer from it while the
         /// database is down.
         pub local_copy: bool = get(true);
         /// Names or ids of the pools whose zones requests without TSIG see, or "*" for all. If unset, the
