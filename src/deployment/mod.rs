@@ -35,6 +35,7 @@ pub(crate) mod services;
 pub(crate) mod singleton;
 mod stale_sessions;
 mod startup_retry;
+mod state_folder;
 pub(crate) mod status;
 pub(crate) mod stored_pools;
 mod telemetry;

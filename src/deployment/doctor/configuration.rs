@@ -1,6 +1,6 @@
 //! The checks that need only the configuration and the files that it names.
 
-use ordain_config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, TransportKind};
+use ordain_config::{AuthStrategy, CoordinatorKind, DatabaseUrl, Settings, StateFolder, TransportKind};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::setup::on_host;
 use ordain_runtime::clock::Clock;
@@ -11,7 +11,7 @@ use crate::actors::sink::Handlers;
 use crate::actors::worker::backends::Backends;
 use crate::deployment::{
     ServiceName, SinkOptions, StartError, file_warnings, former_defaults, open_api_finding, open_api_warning,
-    pools,
+    pools, state_folder,
 };
 
 const FILES: Check = Check::Files;
@@ -24,7 +24,7 @@ pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
     let tasks = recovery_warning(&settings.producer)
         .filter(|_| services.contains(&ServiceName::Producer))
         .map(|warning| on_host(warning, &settings.node.host).into());
-    [files(settings, services), layout(settings, services)]
+    [files(settings, services), layout(settings, services), folder(settings, services)]
         .into_iter()
         .chain(authentication)
         .chain(tasks)
@@ -68,6 +68,25 @@ fn files(settings: &Settings, services: &[ServiceName]) -> Report {
     let problems = read().unwrap_or_else(|error| vec![with_causes(error)]);
     let report: Report = problems.into_iter().map(|problem| Report::problem(FILES, problem, fix)).collect();
     report.or_passed(FILES, "the configuration is valid, with any policy and pool files that it names")
+}
+
+fn folder(settings: &Settings, services: &[ServiceName]) -> Report {
+    let has_owner = services.iter().any(|service| service.needs_database());
+    if !has_owner || settings.state_folder == StateFolder::Unneeded {
+        return Report::default();
+    }
+    match (state_folder::finding(settings, services), settings.state_folder_path()) {
+        // A running process reports the same with its host's name, and equal problems are listed once.
+        (Some(finding), _) => on_host(finding, &settings.node.host).into(),
+        (None, Some(folder)) => {
+            Report::passed(Check::LocalCopy, format!("the state folder {} can be written", folder.display()))
+        }
+        // This command cannot see the process's unit. A process that runs without a folder reports that itself.
+        (None, None) => Report::skipped(
+            Check::LocalCopy,
+            "no state folder was found; set [coordinator] state_path, unless the unit has a StateDirectory",
+        ),
+    }
 }
 
 fn authentication(settings: &Settings) -> Report {

@@ -23,7 +23,7 @@ use crate::actors::central::{CentralService, check_backup};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::doctor::{certificate_findings, missing_addresses};
 use crate::deployment::operator::Operator;
-use crate::deployment::{ServiceName, StartError, cluster, raft_findings};
+use crate::deployment::{ServiceName, StartError, cluster, raft_findings, state_folder};
 
 const HEARTBEATS_PER_CHECK: u32 = 6;
 const REMOVED: &str =
@@ -68,7 +68,7 @@ impl Assembly {
         self.repeat_until_drain(task.delayed());
     }
 
-    /// Checks the certificates, disks and listen addresses of this process. Its heartbeats carry the result.
+    /// Checks the certificates, disks, state folder and listen addresses of this process. Its heartbeats carry the result.
     pub(super) fn watch_files(&self, services: Vec<ServiceName>) {
         let cadence = Cadence::exact(self.check_interval());
         let state = (self.config.clone(), services, Arc::clone(&self.setup));
@@ -77,6 +77,7 @@ impl Assembly {
                 let found = certificate_findings(settings, services)
                     .into_iter()
                     .chain(full_disks(settings, services))
+                    .chain(state_folder::finding(settings, services))
                     .chain(missing_addresses(settings, services));
                 setup.lock().file_findings = found.map(|one| on_host(one, &settings.node.host)).collect();
                 Ok(Next::AtTick)
@@ -153,7 +154,8 @@ fn full_disks(settings: &Settings, services: &[ServiceName]) -> Vec<Finding> {
         DatabaseUrl::SqliteFile(file) if services.contains(&ServiceName::Central) => Some(file),
         _ => None,
     };
-    let mut paths: Vec<_> = database.into_iter().chain(&settings.coordinator.state_path).collect();
+    let folders = settings.coordinator.state_path.iter().chain(settings.state_folder_path());
+    let mut paths: Vec<_> = database.into_iter().chain(folders).collect();
     paths.dedup_by_key(|path| path.metadata().map(|found| found.dev()).ok());
     let finding = |path: &std::path::PathBuf| {
         let disk = statvfs(path).ok()?;

@@ -14,6 +14,7 @@ mod serve;
 mod singletons;
 mod sizes;
 mod standby;
+mod state_folders;
 mod store;
 mod tls;
 mod undelete;

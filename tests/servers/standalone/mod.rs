@@ -36,6 +36,7 @@ mod single_sign_on;
 mod slashes;
 mod slow;
 mod split_horizon;
+mod state_folder;
 mod status;
 mod tokens;
 mod traces;

@@ -111,9 +111,9 @@ checks! {
             "A name server in the NS records has not joined the pool, or its zone gives it no address or an unlisted one.";
         Listeners "listeners" Warning "The host lacks an address that Ordain listens on.";
         Disk "disk" Warning
-            "The disk of the SQLite database or of the coordinator has less than 10 % and less than 200 MiB free.";
+            "The disk of SQLite, the coordinator or a state folder has less than 10 % and less than 200 MiB free.";
         LocalCopy "local copy" Warning
-            "A name server cannot read or write its local copy of the zones, or has replaced an unusable one within ten minutes.";
+            "A central or mdns lacks a writable state folder. Or the local copy is unusable, or was replaced within ten minutes.";
         LostZones "lost zones" Warning "A name server has saved zones that the database has lost, as after a restore.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Tokens "tokens" Warning

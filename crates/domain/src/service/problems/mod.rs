@@ -12,3 +12,4 @@ pub mod own_host;
 pub mod replication;
 pub mod servers;
 pub mod setup;
+pub mod state_folder;
