@@ -31,6 +31,7 @@ mod sql;
 pub mod sqlite_file;
 mod table;
 mod tenant_reads;
+mod trusted_time;
 pub mod value;
 pub mod vault;
 
@@ -43,7 +44,6 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ordain_domain::rng;
 use ordain_domain::service::guards::fitness::{Activity, Permissions};
-use ordain_domain::time::Timestamp;
 use ordain_runtime::clock::Clock;
 use ordain_runtime::sync::backoff::Backoff;
 use ordain_runtime::telemetry::metrics::Samples;
@@ -63,6 +63,7 @@ use self::lock_waits::{LockWait, LockWaits, is_lock_timeout};
 pub use self::row::Row;
 use self::slow_writes::{SlowWrites, Timer};
 use self::tenant_reads::TenantReads;
+use self::trusted_time::TrustedTime;
 pub use self::value::Value;
 pub use self::vault::Vault;
 
@@ -89,6 +90,7 @@ pub struct Store {
     is_paused: Arc<AtomicBool>,
     /// The clock of a simulated database server.
     simulated_clock: Option<Clock>,
+    trusted_time: TrustedTime,
 }
 
 impl Store {
@@ -150,6 +152,7 @@ impl Store {
             activity: Activity::Database,
             is_paused: Arc::default(),
             simulated_clock: None,
+            trusted_time: TrustedTime::default(),
         }
     }
 
@@ -206,15 +209,6 @@ impl Store {
     #[cfg(feature = "testing")]
     pub fn with_simulated_clock(self, clock: Clock) -> Self {
         Self { simulated_clock: Some(clock), ..self }
-    }
-
-    /// The time by the database's clock. That is `own` for a local file, and if a test has replaced the system's clock.
-    pub async fn time(&self, tx: &mut dyn Tx, own: Clock) -> Result<Timestamp, StoreError> {
-        match self.simulated_clock {
-            Some(clock) => Ok(clock.now()),
-            None if own.is_system() => repo::admin::statuses::now(tx, own.now()).await,
-            None => Ok(own.now()),
-        }
     }
 
     /// Puts another driver in front of this store's.

@@ -7,14 +7,13 @@
 use std::time::Duration;
 
 use ordain_config::Settings;
-use ordain_domain::service::guards::clock;
 use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
 use ordain_domain::service::guards::identity::DatabaseIdentity;
-use ordain_runtime::clock::Clock;
 use ordain_runtime::health::Condition;
 use ordain_store::{Store, StoreError};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::clock_watch::ClockWatch;
 use super::fitness::{Fitness, Guard};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
@@ -29,11 +28,11 @@ pub(super) struct DatabaseProbe {
     store: Store,
     fitness: Fitness,
     served: ServedDatabase,
-    clock: Clock,
+    clock: ClockWatch,
 }
 
 impl DatabaseProbe {
-    pub(super) fn new(settings: &Settings, store: Store, fitness: Fitness, clock: Clock) -> Self {
+    pub(super) fn new(settings: &Settings, store: Store, fitness: Fitness, clock: ClockWatch) -> Self {
         Self { store, fitness, served: ServedDatabase::load(settings), clock }
     }
 
@@ -49,7 +48,7 @@ impl DatabaseProbe {
             condition.set_healthy();
             sleep(PROBE_INTERVAL).await;
         }
-        retry_with_backoff(condition, || async { Ok(self.compare_clock().await?) }).await
+        self.clock.compare_at_start(condition).await
     }
 
     pub(super) fn into_task(self) -> Periodic {
@@ -75,15 +74,7 @@ impl DatabaseProbe {
             let found = served_database::read(&self.store).await?;
             self.report_contents(&found);
         }
-        self.compare_clock().await
-    }
-
-    async fn compare_clock(&self) -> Result<(), StoreError> {
-        if self.store.is_remote() {
-            let reference = self.store.read(|tx| Box::pin(self.store.time(tx, self.clock))).await?;
-            self.fitness.report(Guard::Clock, clock::compare(self.clock.now(), reference));
-        }
-        Ok(())
+        self.clock.compare().await
     }
 
     fn report_contents(&mut self, found: &DatabaseIdentity) {

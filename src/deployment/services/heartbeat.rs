@@ -9,6 +9,7 @@ use coordinator::cluster::Node;
 use coordinator::{Member, MemberId};
 use ordain_config::{AuthStrategy, CoordinatorKind, Settings};
 use ordain_domain::ids::InstanceId;
+use ordain_domain::service::guards::clock::Jump;
 use ordain_domain::service::instances::capabilities::Capabilities;
 use ordain_domain::service::instances::conditions;
 use ordain_domain::service::instances::status::Health;
@@ -64,6 +65,8 @@ pub(super) struct Setup {
     /// The lasting problems of the Raft cluster, as this process's producer sees it.
     pub(super) raft_findings: Vec<Finding>,
     pub(super) tasks: Tasks,
+    /// The last jump of the database's clock that no majority has confirmed.
+    pub(super) clock_jump: Option<Jump>,
     /// This process runs all services and a Raft node.
     pub(super) is_equal_host: bool,
     /// Unset if the coordinator was injected, or this process is only its client.
@@ -91,6 +94,7 @@ impl Setup {
     /// Adds what `service` reports of this setup to its capabilities.
     fn report(&self, service: &str, told: &mut Capabilities) {
         told.is_equal_host = self.is_equal_host;
+        told.clock_jump = self.clock_jump;
         if [Api::NAME, Central::NAME].contains(&service) {
             told.policy = Some(self.policy.clone());
         }

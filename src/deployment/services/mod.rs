@@ -7,6 +7,7 @@ mod alarms;
 mod api;
 mod api_guard;
 pub(crate) mod central;
+mod clock_watch;
 mod cluster_status;
 mod database_probe;
 mod findings;
@@ -258,8 +259,8 @@ impl Assembly {
     async fn await_store(&self, store: Store, services: &[ServiceName]) -> Result<Store, StartError> {
         let only_reads = !services.contains(&ServiceName::Central);
         let condition = self.health.condition(DATABASE);
-        let mut probe =
-            DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), self.dependencies.clock);
+        let clock = self.clock_watch(store.clone(), !only_reads);
+        let mut probe = DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), clock);
         probe.admit(&condition).await?;
         let store = store.with_permissions(self.fitness.permissions());
         let migrate = self.config.database.migrate;

@@ -12,6 +12,7 @@ use ordain_domain::dnssec::schedule::CLOCK_TOLERANCE;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::Pool;
 use ordain_domain::pool::ns_addresses::not_joined;
+use ordain_domain::service::guards::clock;
 use ordain_domain::service::instances::verdict::{self, MAX_MISSED_HEARTBEATS};
 use ordain_domain::service::problems::alarm::{self, BACKUP, GRACE_HEARTBEATS};
 use ordain_domain::service::problems::check::Check;
@@ -88,11 +89,13 @@ impl FindingsReader {
             found.extend(ns_names(tx, pool).await?);
         }
 
-        found.extend(dnssec(tx, now).await?);
-        found.extend(token_expiry::findings(&ending_tokens::around(tx, now).await?, now));
-        found.extend(overdue(tx, now).await?);
+        // The hosts' clocks have dated these, and the database's may be the wrong one.
+        let of_hosts = clock::time_of_hosts(&instances, now);
+        found.extend(dnssec(tx, of_hosts).await?);
+        found.extend(token_expiry::findings(&ending_tokens::around(tx, of_hosts).await?, of_hosts));
+        found.extend(overdue(tx, of_hosts).await?);
         found.extend(super::parents::findings(tx, &raised, now).await?);
-        found.extend(stale_zones(tx, &pools, reported, now).await?);
+        found.extend(stale_zones(tx, &pools, reported, of_hosts).await?);
         lost_hosts::summarize(&mut found, &services, &pools);
         Ok(found)
     }

@@ -38,10 +38,12 @@ use ordain_domain::dnssec::start::Start;
 use ordain_domain::dnssec::{Denial, POOL_ATTRIBUTE};
 use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::Pool;
+use ordain_domain::service::guards::clock::Trust;
 use ordain_domain::service::guards::fitness::Activity;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::history::Author;
 use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
 use ordain_store::repo::dnssec::{self, State, sources};
 use ordain_store::repo::zones;
 use ordain_store::{Store, StoreError, Tx};
@@ -58,8 +60,9 @@ impl From<SigningError> for CentralError {
 }
 
 /// Fails while this central may not sign. Steps are timed by its clock, so it may not take those either.
-fn expect_permission(store: &Store) -> Result<(), StoreError> {
-    if store.allows(Activity::Signing) {
+fn expect_permission(store: &Store, clock: Clock) -> Result<(), StoreError> {
+    // The clock may have jumped since the last probe.
+    if store.allows(Activity::Signing) && !matches!(store.clock_trust(clock), Trust::Doubtful(_)) {
         return Ok(());
     }
     Err(StoreError::Unavailable {

@@ -5,7 +5,7 @@
 //!   centrals may sign one zone; the first to commit wins.
 //! - If signing fails, the previous version stays published and the zone goes to ERROR.
 //! - A central that may not sign leaves the zone PENDING, and recovery has another central sign it.
-//! - No new signature is committed that is expired or not yet valid by the database's clock.
+//! - No new signature is committed that is expired or not yet valid by the time that the clock guard accepts.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ impl Signer {
     }
 
     async fn sign_and_publish(&self, id: ZoneId) -> Result<(), Failure> {
-        super::expect_permission(&self.store)?;
+        super::expect_permission(&self.store, self.clock)?;
         let mut lane = &self.small;
         let (_permit, version) = loop {
             let permit = lane.acquire().await;
@@ -141,13 +141,14 @@ impl Signer {
         Ok(committed.await?)
     }
 
-    /// The host's clock may have jumped since the last probe has compared it.
+    /// The host's clock may have jumped while the zone was signed.
     async fn expect_valid(&self, tx: &mut dyn Tx, version: &Version) -> Result<(), StoreError> {
+        super::expect_permission(&self.store, self.clock)?;
         let Some((inception, expiration)) = version.validity else { return Ok(()) };
         if (inception..expiration).contains(&self.store.time(tx, self.clock).await?) {
             return Ok(());
         }
-        Err(StoreError::Unavailable { reason: String::from("the new signatures are not valid by its clock") })
+        Err(StoreError::Unavailable { reason: String::from("a wrong clock has dated the new signatures") })
     }
 }
 

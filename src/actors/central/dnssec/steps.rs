@@ -5,6 +5,7 @@
 //! - Renewal never waits for a rollover, nor for a name server.
 //! - A step that is due by the clock is taken only if every name server has just answered as expected.
 //! - Such a step removes keys only if the parent has just shown no DS record of them, or the owner has forced it.
+//! - After a jump of the clock that nothing confirms, no rollover starts by age, and no earlier wait ends.
 
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use ordain_domain::dnssec::lifecycle::{Lifecycle, Moment, Wait};
 use ordain_domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
 use ordain_domain::dnssec::served::Obstacle;
 use ordain_domain::ids::ZoneId;
+use ordain_domain::service::guards::clock::Trust;
 use ordain_domain::service::periodic::shard::Shard;
 use ordain_domain::service::periodic::shard_lease::ShardLease;
 use ordain_domain::time::Timestamp;
@@ -38,6 +40,8 @@ use crate::transport::{Cx, Fault, Handle};
 
 /// After this time, a renewal that has not been published is requested again.
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
+/// After this time, a step that waits for the clock to be confirmed is tried again.
+const JUMP_RETRY: Duration = Duration::from_secs(60);
 /// The bounds of the time after which a name server that fails validation is asked again.
 const FAULT_RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
@@ -87,7 +91,7 @@ impl CentralService {
         checked: &Checked,
         answer: Option<&Answer>,
     ) -> Result<bool, CentralError> {
-        super::expect_permission(&self.store)?;
+        super::expect_permission(&self.store, self.clock)?;
         let id = checked.id;
         fences::claim_shards(tx, leases, [Shard::of(id)].into()).await?;
         let (zone, state) = (zones::lock(tx, id).await?, dnssec::get(tx, id).await?);
@@ -112,7 +116,9 @@ impl CentralService {
         let is_served = observe_servers(tx, &zone, &mut state, seen, &at).await?;
         let (lifecycle, author) = (&mut state.lifecycle, Author::default());
         observe_parent(tx, &zone, lifecycle, seen.and_then(|seen| seen.parent.as_ref()), &at).await?;
-        let is_held = lifecycle.enabled && !is_served && matches!(lifecycle.wait, Wait::Time(_));
+        let is_early = is_due_by_a_jump(lifecycle, self.store.clock_trust(self.clock), &at);
+        let is_held =
+            is_early || (lifecycle.enabled && !is_served && matches!(lifecycle.wait, Wait::Time(_)));
         let answer = answer.filter(|_| checked.revision == lifecycle.revision);
         let is_held = is_held || self.holds_removal(tx, &zone, &mut state, answer, at.now).await?;
         let step = if is_held { None } else { state.lifecycle.advance(&at)? };
@@ -131,9 +137,21 @@ impl CentralService {
         let delay = (quiet_time(&zone, at.now) / 4).clamp(FAULT_RETRY.0, FAULT_RETRY.1);
         let recheck =
             state.obstacle.as_ref().filter(|known| known.discrepancy.is_fault()).map(|_| at.now.plus(delay));
-        let due = [lifecycle.next_check(at.now, &at.policy), renew_at, recheck].into_iter().flatten().min();
+        let check =
+            if is_early { Some(at.now.plus(JUMP_RETRY)) } else { lifecycle.next_check(at.now, &at.policy) };
+        let due = [check, renew_at, recheck].into_iter().flatten().min();
         dnssec::put(tx, id, &state, due).await?;
         Ok(event.is_some())
+    }
+}
+
+/// True if the next step may be due only because the clock has jumped ahead.
+fn is_due_by_a_jump(lifecycle: &Lifecycle, trust: Trust, at: &Moment) -> bool {
+    match lifecycle.wait {
+        Wait::Time(until) if until <= at.now => !trust.has_measured(at.now.since(lifecycle.since)),
+        _ => {
+            !trust.is_confirmed() && lifecycle.next_rollover(&at.policy).is_some_and(|(_, due)| due <= at.now)
+        }
     }
 }
 

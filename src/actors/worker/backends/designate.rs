@@ -6,12 +6,14 @@
 //! Invariant: a primary zone, or a zone of another project, is never changed or deleted.
 
 use async_trait::async_trait;
-use hyper::header::{HeaderName, HeaderValue};
+use hyper::header::{DATE, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
+use jiff::fmt::rfc2822::DateTimeParser;
 use ordain_config::{KeystoneConfig, Settings};
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 use ordain_domain::pool::Target;
+use ordain_domain::time::Timestamp;
 use ordain_remote::http::{ProxyError, encoded};
 use ordain_remote::keystone::{Keystone, KeystoneError};
 use ordain_runtime::clock::Clock;
@@ -63,6 +65,19 @@ struct Zone {
     kind: String,
     action: String,
     masters: Vec<String>,
+}
+
+/// True for a target as `ordain pool add-server` writes it.
+pub(crate) fn is_second_server(target: &Target) -> bool {
+    target.driver == "designate" && Options(target).get("auth_token").is_some()
+}
+
+/// The time in the `Date` header of a second server's response, whatever its status.
+pub(crate) async fn second_server_time(target: &Target, clock: Clock) -> Option<Timestamp> {
+    let server = Designate::new(target, clock).ok()?;
+    let response = server.send(Method::GET, "?limit=1", None).await.ok()?;
+    let date = DateTimeParser::new().parse_timestamp(response.http.headers.get(DATE)?.as_bytes()).ok()?;
+    Some(Timestamp::from_micros(date.as_microsecond()))
 }
 
 impl Designate {

@@ -134,3 +134,31 @@ async fn host_with_a_wrong_clock_has_no_shards_and_leaves_the_signing_to_the_oth
     odd.until_ready();
     producers::until(healthy, "the shards to return", |all| all.len() == 3);
 }
+
+/// Only differences count, so moving two hosts ahead is the same as a machine with a host and the database behind.
+#[tokio::test]
+async fn host_that_shares_a_wrong_clock_with_the_database_is_outvoted() {
+    let hosts = empty_hosts::<3>();
+    let mut processes = start_cluster(&hosts, &Postgres::shared().database().await);
+    hosts[0].as_admin("zone create example.org --wait").unwrap();
+
+    let clock = hosts[1].path("clock");
+    std::fs::write(&clock, "+2h\n").unwrap();
+    for process in &mut processes[1..] {
+        process.stop();
+        process.set_variables(other_time(&clock));
+        process.start_again();
+    }
+    processes[0].until_health(|report| report.contains("from those of most hosts"));
+    processes[1..].iter_mut().for_each(Part::until_ready);
+
+    hosts[1].as_admin("zone dnssec enable example.org").unwrap();
+    hosts[1].as_admin("record set example.org www A 192.0.2.1 --wait").unwrap();
+    let status = || hosts[1].run("status").unwrap_or_else(|text| text);
+    until("the database's clock to be blamed", || status().contains("the clock of the database's host is"));
+    let status = status();
+    assert!(status.contains("the clock of ns1.example.org is"), "{status}");
+    for wrong in ["the clock of ns2", "the clock of ns3", "dated in the future"] {
+        assert!(!status.contains(wrong), "{status}");
+    }
+}

@@ -65,7 +65,7 @@ pub enum Reason {
     NotAdmitted,
     /// Another name server has newer data, so this one would deny names that are ACTIVE.
     Behind,
-    /// The host's clock differs from the database's by more than signatures tolerate.
+    /// The host's clock is too doubtful to sign by.
     WrongClock,
     /// The Raft cluster no longer lists this process's node, so its files may be outdated.
     Removed,

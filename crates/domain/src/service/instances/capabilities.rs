@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use crate::service::guards::clock::Jump;
 use crate::service::guards::open_apis::Access;
 use crate::service::instances::status::LEASE;
 use crate::service::problems::finding::Finding;
@@ -45,6 +46,8 @@ capabilities! {
     clock: Option<i64> = CLOCK;
     /// The seconds by which the sender's clock is ahead. Absent within the tolerance.
     clock_offset: Option<i64> = CLOCK_OFFSET;
+    /// The last jump of the database's clock that no majority has confirmed, for the sender's next start.
+    clock_jump: Option<Jump> = "clock_jump";
     /// The instance is part of a cluster, and so is expected back after an orderly stop.
     is_clustered: bool = "clustered";
     /// The process runs all services and a Raft node, as one of a cluster's equal hosts.
@@ -157,6 +160,7 @@ values! {
     String, i64, u32 => |text| text.parse().ok(), ToString::to_string;
     Finding, Map => |text| serde_json::from_str(text).ok(), |value| serde_json::to_string(value).unwrap_or_default();
     Access => |text| Self::ALL.into_iter().find(|one| one.as_str() == text), |access| access.as_str().to_owned();
+    Jump => Self::parse, |jump| jump.text();
     Vec<SocketAddr> =>
         |text| Some(text.split(' ').filter_map(|address| address.parse().ok()).collect()),
         |addresses| Vec::from_iter(addresses.iter().map(ToString::to_string)).join(" ");
@@ -177,6 +181,7 @@ mod tests {
             ("access", "open by default"),
             ("brakes_updates", "true"),
             ("clock", "1800000000000000"),
+            ("clock_jump", "-7200 30"),
             ("clock_offset", "-600"),
             ("clustered", "true"),
             ("coordinator", "solo"),
@@ -200,6 +205,7 @@ mod tests {
             has_lease: true,
             clock: Some(1_800_000_000_000_000),
             clock_offset: Some(-600),
+            clock_jump: Some(Jump { seconds: -7200, age: std::time::Duration::from_secs(30) }),
             is_clustered: true,
             is_equal_host: true,
             has_recently_changed: true,

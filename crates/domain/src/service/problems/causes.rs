@@ -17,7 +17,7 @@ const DATABASE_FIX: &str = "start or repair the database, or free space on its d
     the sum of [database] pool_size of all processes; if it refuses the login, correct the password in [database] url, and \
     restart the process once `ordain doctor` reaches the database";
 const CLOCK_FIX: &str =
-    "synchronize both clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";
+    "synchronize the clocks with NTP (`timedatectl set-ntp true`), and Ordain resumes by itself";
 const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagnostics alarms` shows, and Ordain resumes \
     by itself; `ordain doctor` tests [transport.amqp] urls";
 

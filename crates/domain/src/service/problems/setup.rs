@@ -6,8 +6,8 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-use crate::service::guards::open_apis;
-use crate::service::instances::capabilities::{CLOCK, CLOCK_OFFSET};
+use crate::service::guards::{clock, open_apis};
+use crate::service::instances::capabilities::{CLOCK, CLOCK_OFFSET, Capabilities};
 use crate::service::instances::status::{Health, ServiceStatus};
 use crate::service::instances::verdict::MAX_MISSED_HEARTBEATS;
 use crate::service::problems::check::Check;
@@ -56,6 +56,47 @@ pub fn clock_finding(host: &str, offset: i64) -> Finding {
     ).about(format!("{host} {way}"))
 }
 
+/// Blames the clocks that differ from those of most hosts. Without a majority, the database's is the reference.
+fn clock_findings(reports: &[(&ServiceStatus, Capabilities)]) -> Vec<Finding> {
+    let mut reports = Vec::from_iter(reports);
+    reports.sort_by_key(|(one, _)| one.heartbeated_at);
+    let mut hosts = BTreeMap::<&str, &Capabilities>::new();
+    hosts.extend(reports.into_iter().map(|(one, reported)| (one.hostname.as_str(), reported)));
+    let offsets = Vec::from_iter(hosts.values().map(|reported| reported.clock_offset.unwrap_or(0)));
+    let majority = clock::majority(&offsets, CLOCK_TOLERANCE).filter(|offset| *offset != 0);
+    let mut found = Vec::from_iter(
+        majority.map(|offset| outvoted_clock_finding("the database's host", offset.saturating_neg())),
+    );
+    for (host, reported) in hosts {
+        if let Some(majority) = majority {
+            let offset = reported.clock_offset.unwrap_or(0).saturating_sub(majority);
+            let differs = offset.unsigned_abs() > CLOCK_TOLERANCE.as_secs();
+            found.extend(differs.then(|| outvoted_clock_finding(host, offset)));
+        } else {
+            found.extend(reported.clock_offset.map(|offset| clock_finding(host, offset)));
+        }
+        let gap = reported.clock_jump.filter(|jump| jump.is_long_gap());
+        found.extend(gap.map(|jump| gap_finding(host, jump.seconds)));
+    }
+    found
+}
+
+fn outvoted_clock_finding(host: &str, offset: i64) -> Finding {
+    let (seconds, way) = (offset.unsigned_abs(), if offset > 0 { "ahead of" } else { "behind" });
+    let problem = format!("the clock of {host} is {seconds} s {way} those of most hosts");
+    Finding::new(Check::Clock, problem, "synchronize it with NTP (`timedatectl set-ntp true`)")
+        .about(format!("{host} {way}"))
+}
+
+fn gap_finding(host: &str, seconds: i64) -> Finding {
+    let hours = seconds / 3600;
+    let problem =
+        format!("the clock of {host} has skipped {hours} hours, so purges and key rollovers wait for a day");
+    let fix =
+        "correct the clock if `timedatectl` shows a wrong time; after a long stop or a restore, do nothing";
+    Finding::new(Check::Clock, problem, fix).about(format!("{host} gap"))
+}
+
 pub fn pool_finding(host: &str, pool: &str) -> Finding {
     Finding::new(
         Check::PoolFile,
@@ -95,11 +136,11 @@ pub fn findings(
     // The services of one process report the same, and so may several processes. Each problem counts once.
     let mut found = BTreeMap::new();
     let mut add = |finding: Finding| found.insert((finding.check, finding.subject.clone()), finding);
+    for finding in clock_findings(&reports) {
+        add(finding);
+    }
     for (one, reported) in &reports {
         let host = one.hostname.as_str();
-        if let Some(offset) = reported.clock_offset {
-            add(clock_finding(host, offset));
-        }
         for (subject, finding) in &reported.findings {
             add(finding.clone().about(subject));
         }
@@ -155,7 +196,6 @@ fn are_separate(coordinator: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::instances::capabilities::Capabilities;
 
     const COORDINATOR: &str = "coordinator";
     const POLICY: &str = "policy";
@@ -175,6 +215,31 @@ mod tests {
         assert!(!clock_finding("a", 30).is_same_problem(&clock_finding("a", -30)));
         assert!(!clock_finding("a", 30).is_same_problem(&clock_finding("b", 30)));
         assert!(!pool_finding("a", "pool1").is_same_problem(&pool_finding("a", "pool2")));
+    }
+
+    #[test]
+    fn clocks_that_differ_from_most_hosts_are_blamed() {
+        let database = "the clock of the database's host is 600 s behind those of most hosts";
+        for (offsets, expected) in [
+            (vec![0, 0, 0], vec![]),
+            (vec![600], vec!["the clock of a is 600 s ahead of that of the database's host"]),
+            (vec![0, 0, -600], vec!["the clock of c is 600 s behind that of the database's host"]),
+            (vec![600, 601, 600], vec![database]),
+            (vec![0, 600, 600], vec!["the clock of a is 600 s behind those of most hosts", database]),
+        ] {
+            let report = |(host, offset): (&str, &i64)| {
+                instance(host, (0, 9), if *offset == 0 { "other" } else { CLOCK_OFFSET }, &offset.to_string())
+            };
+            let statuses = Vec::from_iter(["a", "b", "c"].into_iter().zip(&offsets).map(report));
+            assert_eq!(problems(&statuses), expected, "{offsets:?}");
+        }
+    }
+
+    #[test]
+    fn gap_of_a_day_is_reported_while_it_holds_the_purges() {
+        for (jump, count) in [("86400 0", 1), ("86399 0", 0), ("86400 86400", 0), ("-86400 0", 0)] {
+            assert_eq!(problems(&[instance("a", (0, 9), "clock_jump", jump)]).len(), count, "{jump}");
+        }
     }
 
     #[test]
