@@ -278,7 +278,7 @@ fn decode_fault(error: &dyn std::fmt::Display) -> Fault {
 impl Handle<ForgetOutcomes> for CentralService {
     async fn handle(&self, cx: &Cx, m: ForgetOutcomes) -> Result<u64, Fault> {
         self.allow_housekeeping(cx)?;
-        let now = self.clock.now();
+        let Some(now) = self.time_for_purges() else { return Ok(0) };
         let before = now.minus(Duration::from_secs(m.older_than));
         let forgotten = self
             .store

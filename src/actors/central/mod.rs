@@ -43,6 +43,7 @@ use std::time::Duration;
 
 use ordain_config::{AliasConfig, CentralConfig, DnssecConfig, Settings, TokenConfig, ZonesConfig};
 use ordain_domain::ids::{ProjectId, ZoneId};
+use ordain_domain::time::Timestamp;
 use ordain_remote::policy::PolicyEnforcer;
 use ordain_runtime::clock::Clock;
 use ordain_runtime::sync::fair_limit::FairLimit;
@@ -166,6 +167,12 @@ impl CentralService {
     #[must_use]
     pub fn routes() -> Routes<Self> {
         api::all_routes().wrapped(with_remote_policy).wrapped(zones::journal_trim::with_early_trim)
+    }
+
+    /// The time by which old data is deleted. `None` while the clock is not confirmed.
+    fn time_for_purges(&self) -> Option<Timestamp> {
+        let now = self.clock.now();
+        self.store.clock_trust(self.clock).is_confirmed().then_some(now)
     }
 
     /// Wakes a worker for a change, unless a recent wake-up already covers it.

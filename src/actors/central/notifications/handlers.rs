@@ -29,7 +29,7 @@ const MAX_REPLY_BYTES: usize = 4 << 20;
 impl Handle<TakeNotifications> for CentralService {
     async fn handle(&self, cx: &Cx, m: TakeNotifications) -> Result<Vec<Notification>, Fault> {
         self.allow_housekeeping(cx)?;
-        let before = self.clock.now().minus(self.outbox_age);
+        let before = self.time_for_purges().map(|now| now.minus(self.outbox_age)).unwrap_or_default();
         let (lost, waiting) = self
             .store
             .transact(|tx| {

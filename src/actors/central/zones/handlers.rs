@@ -146,7 +146,7 @@ impl Handle<GetZoneNameservers> for CentralService {
 impl Handle<PurgeZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: PurgeZones) -> Result<u64, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
-        let now = self.clock.now();
+        let Some(now) = self.time_for_purges() else { return Ok(0) };
         while self.store.transact(|tx| Box::pin(writes::purge_contents(tx, now, &m))).await? {
             if cx.remaining().is_zero() {
                 return Err(Fault::unavailable(

@@ -70,9 +70,11 @@ impl Handle<TrimJournals> for CentralService {
 impl CentralService {
     async fn trim_journals(&self, m: &TrimJournals) -> Result<u64, StoreError> {
         let (now, started, mut trimmed) = (self.clock.now(), Instant::now(), 0);
+        // The limits hold whatever the clock shows.
+        let before = self.time_for_purges().map(|time| time.minus(Duration::from_secs(m.older_than)));
         loop {
             let is_first = trimmed == 0;
-            match self.store.transact(|tx| Box::pin(trim_aged(tx, m, now, is_first))).await? {
+            match self.store.transact(|tx| Box::pin(trim_aged(tx, m, now, before, is_first))).await? {
                 None => return Ok(0),
                 // Only now do the counts show what each project would keep.
                 Some(0) => return Ok(trimmed + self.trim_to_shares(Some(m)).await?),
@@ -130,18 +132,20 @@ impl CentralService {
     }
 }
 
-/// Removes a batch of old entries, and returns the number of their zones. `None` if the message is a repetition.
+/// Removes a batch of the entries from `before`, and returns the number of their zones. `None` for a repeated message.
 async fn trim_aged(
     tx: &mut dyn Tx,
     m: &TrimJournals,
     now: Timestamp,
+    before: Option<Timestamp>,
     is_first: bool,
 ) -> Result<Option<u64>, StoreError> {
     fences::claim(tx, FENCE, m.token).await?;
     if is_first && !idempotency::claim(tx, m.tick.as_str(), now).await? {
         return Ok(None);
     }
-    let zones = journal::trimmable(tx, now.minus(Duration::from_secs(m.older_than)), m.limit).await?;
+    let Some(before) = before else { return Ok(Some(0)) };
+    let zones = journal::trimmable(tx, before, m.limit).await?;
     for (zone, upto) in &zones {
         journal::trim(tx, *zone, *upto).await?;
     }
