@@ -202,7 +202,7 @@ spec:
         - {name: config, configMap: {name: ordain}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
-    # Holds the Raft log, and the local copy of the zones, with up to 1 kB for each small zone.
+    # Holds the Raft log and the state folder, whose local copy of the zones takes up to 1 kB for each small zone.
     - metadata:
         name: data
       spec:
