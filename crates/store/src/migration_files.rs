@@ -62,6 +62,7 @@ const ALL: &[Files] = files![
     "V0037__lowered_ttls",
     "V0038__recordset_sources",
     "V0039__recovery",
+    "V0040__ledger",
 ];
 
 /// The latest schema version in this build.

@@ -20,7 +20,7 @@ use ordain_domain::time::Timestamp;
 use ordain_store::repo::admin::api_tokens;
 use ordain_store::repo::recordsets::sink;
 use ordain_store::repo::zones::lowered_ttls;
-use ordain_store::repo::{fences, idempotency, tombstones};
+use ordain_store::repo::{fences, idempotency, ledger, tombstones};
 use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -288,6 +288,7 @@ impl Handle<ForgetOutcomes> for CentralService {
                     tombstones::trim(tx, now).await?;
                     lowered_ttls::age(tx, now, m.limit).await?;
                     api_tokens::purge_sign_ins(tx, now).await?;
+                    ledger::purge(tx, now).await?;
                     let purged = sink::purge_tombstones(tx, now, m.limit).await?;
                     Ok::<_, CentralError>(purged + idempotency::forget(tx, before, m.limit).await?)
                 })

@@ -170,7 +170,9 @@ impl Target {
         load.drop_indexes(&mut *tx).await?;
         let mut staged = pools.staging.begin(Mode::Read).await?;
         for table in copy::tables(&mut *staged).await? {
-            if table.name != "secret_keys" && !table.is_empty_in(&mut *staged).await? {
+            // The target's own triggers write its ledger and its mark.
+            let is_own = ["secret_keys", "ledger", "database_mark"].contains(&table.name);
+            if !is_own && !table.is_empty_in(&mut *staged).await? {
                 table.copy(&mut *staged, &mut *tx).await?;
             }
         }

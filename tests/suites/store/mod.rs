@@ -9,6 +9,7 @@ pub(crate) mod alarms;
 pub(crate) mod batches;
 pub(crate) mod handover;
 pub(crate) mod journal;
+pub(crate) mod ledger;
 pub(crate) mod maintenance;
 pub(crate) mod merged;
 pub(crate) mod names;
@@ -205,6 +206,8 @@ macro_rules! store_suite {
             handover: share_visibility_follows_the_scope, zone_has_one_active_transfer_request,
                 accept_is_deleted_with_its_request, recordsets_are_reassigned;
             alarms: alarm_is_raised_and_cleared_once, parent_verdict_is_replaced;
+            ledger: revocation_is_a_fact_until_the_token_expires, only_keys_and_owners_of_zones_are_facts,
+                merged_fact_keeps_its_position, pending_pool_is_sealed_with_a_new_key;
             secrets: a_static_token_is_found_by_its_hash, secrets_are_encrypted_and_keys_rotated;
         );
     };

@@ -2,6 +2,7 @@
 
 pub mod guards;
 pub mod instances;
+pub mod ledger;
 pub mod periodic;
 pub mod problems;
 pub mod statistics;

@@ -41,6 +41,7 @@ mod shards;
 
 pub mod admin;
 pub mod dnssec;
+pub mod ledger;
 pub mod ownership;
 pub mod recordsets;
 pub mod zones;

@@ -91,6 +91,8 @@ pub async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
     for sql in ["DELETE FROM deployment", "DELETE FROM former_sources", "DELETE FROM outbox"] {
         tx.run(sql, args![]).await?;
     }
+    // Such a fact would lead the copy back to the original's name servers.
+    tx.run("DELETE FROM ledger WHERE is_pending AND kind = 'pools'", args![]).await?;
     ensure_id(tx).await
 }
 

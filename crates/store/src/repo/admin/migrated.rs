@@ -11,6 +11,7 @@ use ordain_domain::zone::generation::Generation;
 
 use crate::driver::Tx;
 use crate::error::StoreError;
+use crate::repo::ledger;
 use crate::repo::versions::without_ixfr;
 use crate::value::args;
 
@@ -51,7 +52,9 @@ pub async fn clear(tx: &mut dyn Tx) -> Result<(), StoreError> {
     for table in REPLACED.into_iter().chain(["tombstones"]) {
         tx.run(format!("DELETE FROM {table}"), args![]).await?;
     }
-    Ok(())
+    // These have not ended: the migration writes them again, with the same ids.
+    ledger::run_triggers(tx).await?;
+    tx.run("DELETE FROM ledger WHERE kind IN ('shares', 'zone_transfer_requests')", args![]).await.map(drop)
 }
 
 /// Deletes a zone with its recordsets, and leaves no tombstone.

@@ -12,6 +12,7 @@ use super::secret_keys::{self, Disagreement};
 use super::stored_secrets::{self, Filter, Kind, Stored, is_secret};
 use crate::driver::Tx;
 use crate::error::StoreError;
+use crate::repo::ledger;
 use crate::vault::{self, Vault};
 
 /// The driver options of a pool target.
@@ -102,6 +103,9 @@ pub async fn seal_readable(tx: &mut dyn Tx) -> Result<SealReport, StoreError> {
                 report.sealed += 1;
             }
         }
+    }
+    if report.refusal.is_none() {
+        report.sealed += ledger::seal_pending(tx).await?;
     }
     report.unreadable.sort();
     Ok(report)

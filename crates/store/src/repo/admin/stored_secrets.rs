@@ -6,6 +6,7 @@
 //!
 //! `secrets::seal` encrypts a secret on the way into a row, after comparing the keys with the table `secret_keys`.
 //! Add a new place for secrets to this file, where `ordain db seal` and that comparison find them.
+//! The pending facts of the ledger are left out, because a key that only they need must stop no process.
 
 use std::fmt;
 
@@ -46,7 +47,7 @@ impl Kind {
 }
 
 /// True if a driver option holds a credential.
-pub(super) fn is_secret(option: &str) -> bool {
+pub(crate) fn is_secret(option: &str) -> bool {
     ["password", "secret", "token", "api_key", "tsigkey_value"].iter().any(|end| option.ends_with(end))
 }
 
