@@ -20,9 +20,12 @@ pub(super) struct Restore {
     /// Check the backup and print what would be lost, but change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Which DNSSEC keys a zone gets if the backup lacks those in use. Required if there is such a zone.
-    #[arg(long, value_name = "KEYS")]
-    dnssec_keys: Option<Keys>,
+    /// Which DNSSEC keys a zone gets if the backup lacks those in use.
+    #[arg(long, value_name = "KEYS", default_value = "current")]
+    dnssec_keys: Keys,
+    /// Revoke all tokens, update keys, shares and transfer offers, and the TSIG keys that no server needs.
+    #[arg(long)]
+    revoke_credentials: bool,
     /// Restore even if `[secrets] keys` does not open all secrets of the backup.
     #[arg(long)]
     ignore_secrets: bool,
@@ -32,7 +35,7 @@ pub(super) struct Restore {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Keys {
-    /// Take them over from the database that is replaced, so that the zones stay valid.
+    /// Keep those in use, so that the zones stay valid.
     Current,
     /// Lose them. A zone fails validation until its parent's DS records are changed, or for one TTL if only its ZSK
     /// is lost.
@@ -71,20 +74,22 @@ impl Restore {
         super::state_folder::find(&mut config);
         options.dry_run = self.dry_run;
         options.ignores_secrets = self.ignore_secrets;
-        options.dnssec_keys = self.dnssec_keys.map(|keys| match keys {
+        options.dnssec_keys = match self.dnssec_keys {
             Keys::Current => KeyChoice::Current,
             Keys::Backup => KeyChoice::Backup,
-        });
+        };
+        options.revokes_credentials = self.revoke_credentials;
         super::run_in_system(async { Ok(backups::restore(&config, &self.file, options, &print).await?) })?;
         if let Some(config_file) = self.from.toml_file() {
             let token_file = config_file.with_file_name("admin.token");
-            if lacks_token(&self.file, &token_file).unwrap_or(false) {
+            if lacks_token(&self.file, &token_file).is_ok_and(|lacks| lacks || self.revoke_credentials) {
                 let command = suggest(
                     "ordain token create NAME --project admin --roles admin --config {} > {}",
                     &[&config_file.display(), &token_file.display()],
                 );
+                let cause = if self.revoke_credentials { "the restore revokes" } else { "the backup lacks" };
                 print(&format!(
-                    "warning: the backup lacks the token in {}; after the restore, replace it with `{command}`",
+                    "warning: {cause} the token in {}; after the restore, replace it with `{command}`",
                     token_file.display()
                 ));
             }

@@ -20,6 +20,7 @@ pub(crate) mod former_defaults;
 pub(crate) mod host_setup;
 mod http;
 mod instances;
+pub(crate) mod ledger;
 mod native_pool;
 mod notifications;
 pub(crate) mod operator;

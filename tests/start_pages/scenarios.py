@@ -241,7 +241,7 @@ def backup(host: Host) -> None:
     for _ in range(2):
         change("192.0.2.81")
         host.run(drill, "the backup is usable")
-        host.run(restore, r"(?s)since the backup \(1\): example\.org\..*^restored .*tokens")
+        host.run(restore, r"(?s)since the backup \(1\): example\.org\..*^restored ")
         host.serves("www.example.org A", "192.0.2.80", at=PUBLIC)
     change("192.0.2.81")
     os.truncate(file, file.stat().st_size // 2)

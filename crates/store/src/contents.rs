@@ -8,7 +8,6 @@ use ordain_domain::ids::ZoneId;
 use rusqlite::{Connection, OpenFlags, Row};
 use uuid::Uuid;
 
-use super::repo::dnssec::State;
 use super::sqlite_file::{Unused, has_table, other};
 
 /// The tables whose rows give access, each with its name for people and the expression that names a row.
@@ -37,16 +36,9 @@ pub struct Contents {
 #[derive(Debug)]
 pub struct StoredZone {
     pub name: String,
-    pub project: Option<String>,
     pub generation: i64,
-    pub serial: u32,
-    /// In microseconds.
-    pub created_at: i64,
-    pub signing: Option<State>,
-    /// The name servers have other keys than these.
+    /// The name servers have other DNSSEC keys than the database.
     pub is_held: bool,
-    /// The private keys as they are stored, by id.
-    pub secrets: Vec<(Uuid, String)>,
 }
 
 impl Contents {
@@ -73,33 +65,10 @@ impl Contents {
             }
             Ok::<_, rusqlite::Error>(())
         };
-        let sql = "SELECT id, name, project_id, generation, serial, created_at FROM zones \
-                   WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
+        let sql = "SELECT id, name, generation FROM zones WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
         each("zones", sql, &mut |id, row| {
-            let (name, project, generation, serial) = (row.get(1)?, row.get(2)?, row.get(3)?, row.get(4)?);
-            let zone = StoredZone {
-                name,
-                project,
-                generation,
-                serial,
-                created_at: row.get(5)?,
-                signing: None,
-                is_held: false,
-                secrets: Vec::new(),
-            };
+            let zone = StoredZone { name: row.get(1)?, generation: row.get(2)?, is_held: false };
             contents.zones.insert(id.into(), zone);
-            Ok(())
-        })?;
-        each("dnssec_zones", "SELECT zone_id, state FROM dnssec_zones", &mut |id, row| {
-            if let Some(zone) = contents.zones.get_mut(&id.into()) {
-                zone.signing = serde_json::from_str(&row.get::<_, String>(1)?).ok();
-            }
-            Ok(())
-        })?;
-        each("dnssec_keys", "SELECT zone_id, id, secret FROM dnssec_keys", &mut |id, row| {
-            if let Some(zone) = contents.zones.get_mut(&id.into()) {
-                zone.secrets.push((Uuid::from_bytes(row.get(1)?), row.get(2)?));
-            }
             Ok(())
         })?;
         each("key_holds", "SELECT zone_id FROM key_holds WHERE NOT is_confirmed", &mut |id, _| {

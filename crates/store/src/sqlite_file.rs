@@ -7,7 +7,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -82,6 +82,18 @@ impl Unused {
 
     pub fn folder(&self) -> &Path {
         self.path.parent().unwrap_or(&self.path)
+    }
+
+    /// Copies the database to a new file that only its owner can read. Returns false if it is missing or damaged.
+    pub fn copy_to(&self, file: &Path) -> io::Result<bool> {
+        let Some(connection) = &self.connection else { return Ok(false) };
+        let name = file.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8"))?;
+        File::options().write(true).create_new(true).mode(0o600).open(file)?;
+        match connection.execute("VACUUM INTO ?1", [name]) {
+            Ok(_) => Ok(true),
+            Err(error) if is_damage(&error) => Ok(false),
+            Err(error) => Err(other(&error)),
+        }
     }
 
     /// Puts `new`, a file on the same file system, in the database's place. Returns the old database's new name, which

@@ -7,11 +7,13 @@
 //!
 //! The modules depend on each other in one direction; `tests/repo/layers/central.rs` has the order. From the top:
 //! - The resources of the API: `admin`, `powerdns`, `ownership`, `zone_files`, `recordsets`, `zones` and `pools`.
+//!   `ledger` repeats their changes after a restore.
 //! - What keeps a stored zone consistent and gets it published: `work`, `publishing`, `dnssec`, `repair`, `aliases`,
 //!   `delegations` and `writer`.
 //! - What all handlers share, such as `zone_access`, `policy`, `notifications` and the messages in `api`.
 
 pub mod api;
+pub(crate) mod ledger;
 pub(crate) mod pools;
 
 mod admin;
@@ -57,7 +59,6 @@ pub(crate) use self::admin::findings::FindingsReader;
 pub(crate) use self::admin::overview::read_overview;
 use self::batching::{Queues, ZoneQueue};
 pub(crate) use self::delegations::add_missing as add_missing_delegations;
-pub(crate) use self::dnssec::restored_keys::take_over_keys;
 pub(crate) use self::notifications::Emitter;
 use self::policy::remote::with_remote_policy;
 use self::searches::Searches;

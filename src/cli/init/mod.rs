@@ -120,6 +120,9 @@ pub(super) struct Init {
     /// Go on even if the key does not open all secrets of the backup.
     #[arg(long, requires = "from_backup")]
     ignore_secrets: bool,
+    /// Revoke the backup's credentials, as `ordain db restore` does with this option.
+    #[arg(long, requires = "from_backup")]
+    revoke_credentials: bool,
 }
 
 /// The server that is being set up. Its paths are absolute.

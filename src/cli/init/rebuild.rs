@@ -46,7 +46,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
         }
     };
     let (token, token_file) = (SecretToken::of(rand::random()), init.config.with_file_name("admin.token"));
-    let content = restored(&config, backup, init.ignore_secrets, &token)?;
+    let content = restored(&config, backup, init, &token)?;
 
     let mut files = NewFiles::new(&init.data_dir);
     files.add(file, content, Access::ServiceOwns);
@@ -74,8 +74,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
         ));
     }
     Ok(format!(
-        "{written}{} has a new admin token. The backup's tokens and keys work too, also those that\n\
-         were revoked after it. Changes since the backup are lost.\n\n{}\
+        "{written}{} has a new admin token. The database has the records of the backup.\n\n{}\
          This server does not start while the old one runs. Stop the old one, and then start or restart this one.\n\
          If the start does not return, press Ctrl-C and run `ordain status`.\n\n",
         token_file.display(),
@@ -99,20 +98,16 @@ fn keys(line: &str) -> Vec<String> {
 }
 
 /// Returns the content of the new database, which also accepts `token`.
-fn restored(
-    config: &Settings,
-    backup: &Path,
-    ignores_secrets: bool,
-    token: &SecretToken,
-) -> anyhow::Result<Vec<u8>> {
+fn restored(config: &Settings, backup: &Path, init: &Init, token: &SecretToken) -> anyhow::Result<Vec<u8>> {
     let folder = database::private_folder()?;
     let (draft, mut config, mut options) =
         (folder.path().join("draft.db"), config.clone(), RestoreOptions::default());
     config.database.url = DatabaseUrl::SqliteFile(draft.clone());
-    options.ignores_secrets = ignores_secrets;
-    // Only problems are printed. The restore's other lines compare the backup with a database that does not exist here.
+    options.ignores_secrets = init.ignore_secrets;
+    options.revokes_credentials = init.revoke_credentials;
+    // The restore's other lines compare the backup with a database that does not exist here.
     let print = |line: &str| {
-        if let Some(problem) = line.strip_prefix("problem: ") {
+        if let Some(problem) = line.strip_prefix("problem: ").or_else(|| line.strip_prefix("warning: ")) {
             warn(problem);
         }
     };

@@ -5,6 +5,7 @@ mod accept_empty;
 mod detach;
 mod drill;
 mod export_copy;
+mod ledger;
 mod record;
 mod restore;
 
@@ -12,6 +13,7 @@ use std::io;
 use std::path::Path;
 
 use ordain_config::{DatabaseUrl, Settings};
+use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, backup_sqlite, sqlite_file};
 use tempfile::TempDir;
 use thiserror::Error;
@@ -72,20 +74,39 @@ impl PrivateCopy {
     /// Copies `file` to a new folder in `parent`.
     async fn of(config: &Settings, file: &Path, parent: &Path) -> Result<Self, BackupError> {
         sqlite_file::check(file).map_err(failed("use the backup", file))?;
-        let mut builder = tempfile::Builder::new();
-        let folder = builder.prefix(Self::PREFIX).tempdir_in(parent).map_err(failed("write to", parent))?;
-        let copy = folder.path().join(Self::FILE);
-        backup_sqlite(file, &copy).map_err(failed("copy", file))?;
-        let mut config = config.clone();
-        config.database.url = DatabaseUrl::SqliteFile(copy);
-        let store = open_store(&config).await?;
-        if store.schema_version().await?.is_none() {
-            return Err(BackupError::Refused(format!("{} is not a database of Ordain", file.display())));
+        let folder = Self::new_folder(parent)?;
+        backup_sqlite(file, &folder.path().join(Self::FILE)).map_err(failed("copy", file))?;
+        let copy = Self::open(config, folder).await?;
+        copy.ok_or_else(|| BackupError::Refused(format!("{} is not a database of Ordain", file.display())))
+    }
+
+    /// Copies a database to a new folder beside it. `None` if it is missing, damaged, or not of a known release.
+    async fn of_unused(config: &Settings, database: &Unused) -> Result<Option<Self>, BackupError> {
+        let folder = Self::new_folder(database.folder())?;
+        let file = folder.path().join(Self::FILE);
+        if !database.copy_to(&file).map_err(failed("write", &file))? {
+            return Ok(None);
         }
-        if store.schema_version().await? < Some(Store::latest_version()) {
+        match Self::open(config, folder).await {
+            Err(BackupError::Store(error)) if error.may_pass() => Err(error.into()),
+            opened => Ok(opened.ok().flatten()),
+        }
+    }
+
+    fn new_folder(parent: &Path) -> Result<TempDir, BackupError> {
+        tempfile::Builder::new().prefix(Self::PREFIX).tempdir_in(parent).map_err(failed("write to", parent))
+    }
+
+    /// Opens and migrates the copy in `folder`. `None` if it lacks Ordain's schema.
+    async fn open(config: &Settings, folder: TempDir) -> Result<Option<Self>, BackupError> {
+        let mut config = config.clone();
+        config.database.url = DatabaseUrl::SqliteFile(folder.path().join(Self::FILE));
+        let store = open_store(&config).await?;
+        let Some(version) = store.schema_version().await? else { return Ok(None) };
+        if version < Store::latest_version() {
             store.migrate().await?;
         }
         store.expect_schema().await?;
-        Ok(Self { store, folder })
+        Ok(Some(Self { store, folder }))
     }
 }

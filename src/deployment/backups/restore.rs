@@ -1,34 +1,34 @@
 //! `ordain db restore`: replaces a SQLite database by a backup.
 //!
-//! Invariant: everything is checked and prepared on a private copy. The database is touched only by the last step.
+//! Invariants:
+//! - Everything is checked and prepared on a private copy. The database is touched only by the last step.
+//! - Records go back, but access, keys and pools do not, as far as a ledger has survived.
 
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
-use ordain_domain::dns::serial::Serial;
-use ordain_domain::dnssec::newer_copy::breaks_validation;
-use ordain_domain::ids::ZoneId;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_runtime::clock::Clock;
 use ordain_store::contents::{Contents, StoredZone};
 use ordain_store::repo::admin::deployment;
+use ordain_store::repo::ledger::credentials;
+use ordain_store::repo::recovery;
 use ordain_store::sqlite_file::Unused;
-use ordain_store::{backup_sqlite, key_check};
+use ordain_store::{Store, StoreError, backup_sqlite, key_check};
 
 use super::record::record_restored;
-use super::{BackupError, Print, PrivateCopy, failed};
-use crate::actors::central::take_over_keys;
+use super::{BackupError, Print, PrivateCopy, failed, ledger};
 
 const MAX_PRINTED_NAMES: usize = 50;
 
 /// Whose DNSSEC keys a zone gets if the backup lacks those in use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum KeyChoice {
-    /// Those of the database that is replaced.
+    /// Those of the ledger.
+    #[default]
     Current,
     /// Those of the backup, if it has any.
     Backup,
@@ -40,10 +40,11 @@ pub enum KeyChoice {
 pub struct RestoreOptions {
     /// Only check and report.
     pub dry_run: bool,
-    /// Without a choice, a restore that would lose keys is refused.
-    pub dnssec_keys: Option<KeyChoice>,
+    pub dnssec_keys: KeyChoice,
     /// Restore also if `[secrets] keys` does not open all secrets.
     pub ignores_secrets: bool,
+    /// End every token, update key, share and transfer offer, and the TSIG keys that no server depends on.
+    pub revokes_credentials: bool,
 }
 
 /// Replaces the configured database by the backup in `file`, and keeps the old one under another name.
@@ -77,35 +78,26 @@ pub fn restore<'a>(
             Some(current) => print_losses(current, &backup, print),
             None => print("the database is missing or cannot be read, so what the backup lacks is unknown"),
         }
-        let other_keys =
-            current.as_ref().map(|current| with_other_keys(current, &backup)).unwrap_or_default();
-        let names = other_keys.iter().map(|(_, zone)| *zone);
-        print_zones("are signed with DNSSEC keys that the backup lacks", names, print);
-        match options.dnssec_keys {
-            None if !other_keys.is_empty() && !options.dry_run => {
-                return Err(refused(
-                    "those zones would fail validation; pass --dnssec-keys current to sign the backup's records with \
-                     the keys in use, or --dnssec-keys backup to lose the keys",
-                ));
-            }
-            Some(KeyChoice::Current) if current.is_none() => {
-                return Err(refused("no keys can be taken from a database that cannot be read"));
-            }
-            Some(KeyChoice::Current) => {
-                for warning in
-                    take_over_keys(&copy.store, Clock::system(), &other_keys).await.map_err(refused)?
-                {
-                    print(&format!("warning: {warning}"));
-                }
-            }
-            _ => {}
-        }
+        let facts = ledger::read(config, &database, &copy.store, print).await?;
+        let has_ledger = !facts.is_empty();
+        copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        let applied = ledger::apply(&copy.store, facts, options.dnssec_keys, current.as_ref()).await?;
         let secrets = key_check::unreadable_secrets(&copy.store).await?.problems;
         secrets.iter().for_each(|problem| print(&format!("problem: {problem}")));
         if !secrets.is_empty() && !options.ignores_secrets {
             return Err(refused(
                 "[secrets] keys does not fit the backup; correct that, or pass --ignore-secrets",
             ));
+        }
+        print_lines("", &applied.changes, print);
+        print_lines("warning: ", &applied.failures, print);
+        if options.revokes_credentials {
+            revoke_all(&copy.store, print).await?;
+        } else if !has_ledger {
+            print_credentials(&copy.store, print).await?;
+        }
+        if let Some(current) = &current {
+            print_access(current, &Contents::of_file(&copied).map_err(failed("read", file))?, print);
         }
         if options.dry_run {
             print("the backup can be restored; nothing was changed");
@@ -123,7 +115,7 @@ pub fn restore<'a>(
             print(&format!("the old database is now {}", aside.display()));
         }
         print(&format!("restored {}; start Ordain now", file.display()));
-        if let Some(pools) = &config.pools_file {
+        if let Some(pools) = config.pools_file.as_ref().filter(|_| !has_ledger) {
             print(&format!(
                 "at the start, {} replaces the backup's pools unless it is older than their file; first check \
                  that it lacks no name server: `{}`",
@@ -131,7 +123,6 @@ pub fn restore<'a>(
                 suggest("ordain pool update --dry-run --file {}", &[&pools.display()])
             ));
         }
-        print_revivals(current.as_ref(), &backup, print);
         Ok(())
     })
 }
@@ -153,33 +144,44 @@ fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
     })
 }
 
-/// The zones that are in both databases and would fail validation with the backup's keys. Each is returned as the
-/// current database has it, together with its id in the backup.
-fn with_other_keys<'a>(current: &'a Contents, backup: &Contents) -> Vec<(ZoneId, &'a StoredZone)> {
-    let keys =
-        |zone: &StoredZone| zone.signing.as_ref().map(|state| state.lifecycle.dnskeys()).unwrap_or_default();
-    // A zone may have been deleted and created again, with another id.
-    let gone = backup.zones.iter().filter(|(id, _)| !current.zones.contains_key(id));
-    let gone: BTreeMap<_, _> =
-        gone.map(|(id, zone)| ((zone.name.to_ascii_lowercase(), &zone.project), (id, zone))).collect();
-    let breaks = |(id, zone): (&ZoneId, &'a StoredZone)| {
-        let same_name_zone = || gone.get(&(zone.name.to_ascii_lowercase(), &zone.project)).copied();
-        let (backup_id, restored) = backup.zones.get_key_value(id).or_else(same_name_zone)?;
-        // If the current database is older than the backup, its keys are not taken over: it may itself be an earlier
-        // backup, whose keys the name servers no longer have.
-        let is_older = match backup_id == id {
-            true => Serial::new(restored.serial).is_newer_than(Serial::new(zone.serial)),
-            false => restored.created_at > zone.created_at,
-        };
-        let states = zone.signing.as_ref().zip(restored.signing.as_ref());
-        let fails = breaks_validation(&keys(zone), &keys(restored))
-            || states.is_some_and(|(now, then)| now.lifecycle.conflicts_in_caches(&then.lifecycle));
-        (!is_older && fails).then_some((*backup_id, zone))
-    };
-    let has_keys_in_use = |zone: &StoredZone| {
-        !zone.is_held && zone.signing.as_ref().is_some_and(|state| state.signed.is_some())
-    };
-    current.zones.iter().filter(|(_, zone)| has_keys_in_use(zone)).filter_map(breaks).collect()
+async fn revoke_all(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
+    let ended = store.transact(|tx| Box::pin(credentials::end_all(tx))).await?;
+    print(&format!("revoked {}", counted(&ended)));
+    let kept = store.read(|tx| Box::pin(credentials::in_force(tx, Clock::system().now()))).await?;
+    if !kept.is_empty() {
+        print(&format!(
+            "warning: zone transfers need these keys, so replace their secrets yourself {}",
+            counted(&kept)
+        ));
+    }
+    Ok(())
+}
+
+async fn print_credentials(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
+    print(
+        "warning: no ledger has survived, so revocations, transfers and new DNSSEC keys since the backup are unknown",
+    );
+    let found = store.read(|tx| Box::pin(credentials::in_force(tx, Clock::system().now()))).await?;
+    if !found.is_empty() {
+        print(&format!("warning: these credentials will work {}", counted(&found)));
+        print("warning: to revoke them all, run `ordain db restore` with --revoke-credentials");
+    }
+    Ok(())
+}
+
+/// Formats a list, such as "(2): a, b".
+fn counted(names: &[String]) -> String {
+    let list = first_names(names.iter().map(String::as_str).collect(), ", ");
+    format!("({}): {}", names.len(), printable(&list))
+}
+
+fn print_lines(prefix: &str, lines: &[String], print: Print<'_>) {
+    for line in lines.iter().take(MAX_PRINTED_NAMES) {
+        print(&format!("{prefix}{}", printable(line)));
+    }
+    if lines.len() > MAX_PRINTED_NAMES {
+        print(&format!("{prefix}and {} more", lines.len() - MAX_PRINTED_NAMES));
+    }
 }
 
 fn print_losses(current: &Contents, backup: &Contents, print: Print<'_>) {
@@ -189,22 +191,17 @@ fn print_losses(current: &Contents, backup: &Contents, print: Print<'_>) {
     print_zones("will lose the changes since the backup", changed.map(|(zone, _)| zone), print);
     let deleted = backup.zones.iter().filter(|(id, _)| !current.zones.contains_key(id));
     print_zones("were deleted after the backup, and will come back", deleted.map(|(_, zone)| zone), print);
-    if let Some(lost) = only_in(current, backup) {
-        print(&format!("created after the backup, and lost with it: {lost}"));
-    }
 }
 
-fn print_revivals(current: Option<&Contents>, backup: &Contents, print: Print<'_>) {
-    print(
-        "tokens, update keys, TSIG keys and shares that were revoked after the backup work again, and zones that were \
-         transferred have their earlier owners; repeat those changes",
-    );
-    let Some(current) = current else { return };
-    if let Some(revived) = only_in(backup, current) {
+/// Compares who has access before and after the restore. Access returns if the database that is replaced is the older
+/// one, or if it ended before that database had a ledger.
+fn print_access(current: &Contents, restored: &Contents, print: Print<'_>) {
+    if let Some(lost) = only_in(current, restored) {
+        print(&format!("in force now, and lost with the restore: {lost}"));
+    }
+    if let Some(revived) = only_in(restored, current) {
         print(&format!("back in force: {revived}"));
     }
-    let moved = in_both(current, backup).filter(|(now, restored)| now.project != restored.project);
-    print_zones("are back with their earlier owners", moved.map(|(zone, _)| zone), print);
 }
 
 fn in_both<'a>(

@@ -36,6 +36,7 @@ const PARTS: [&str; 25] = [
     // The resources of the API.
     "pools",
     "zones",
+    "ledger",
     "recordsets",
     "zone_files",
     "ownership",

@@ -143,13 +143,12 @@ fn child_follows_a_hosted_parent_that_has_not_changed() {
 }
 
 #[test]
-fn restore_can_take_the_keys_over() {
+fn restore_keeps_the_keys_in_use() {
     let (mut cloud, zone, backup) = signed_after_backup(Product::Bind);
     let port = cloud.servers[0].dns().port;
     let before = keys(port);
-    let (passed, text) = cloud.output(&["db", "restore", &backup]);
-    assert!(!passed && text.contains("lacks (1): example.org.") && text.contains("--dnssec-keys"), "{text}");
-    cloud.command(&["db", "restore", &backup, "--dnssec-keys", "current"]);
+    let text = cloud.command(&["db", "restore", &backup]);
+    assert!(text.contains("example.org. keeps its newest DNSSEC keys"), "{text}");
     cloud.ordain.start_again();
     assert_eq!(keys(cloud.ordain.dns().port), before, "the first answers of mdns are signed");
     cloud.settle(&zone, false);

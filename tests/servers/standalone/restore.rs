@@ -79,12 +79,14 @@ async fn restore_says_what_changes_and_keeps_the_old_database() {
     for part in [
         "will be lost (1): new.example.",
         "since the backup (1): example.org.",
-        "back in force: TSIG keys: 1 (key)",
-        "lost with it: shares: 1 (example.org. with guest), update keys: 1 (certbot of example.org.)",
+        "the TSIG key key stays revoked",
+        "lost with the restore: shares: 1 (example.org. with guest), update keys: 1 (certbot of example.org.)",
     ] {
         assert!(text.contains(part), "{text}");
     }
+    assert!(!text.contains("back in force") && !text.contains("no ledger"), "{text}");
     host.server.start_again();
+    assert_eq!(host.server.read("/v2/tsigkeys")["tsigkeys"], json!([]));
     assert!(!host.has_lost_record().await && host.server.log().contains("the database was restored"));
     assert_works(&host.server, &host.zone).await;
 
@@ -162,13 +164,29 @@ async fn missing_or_damaged_database_is_restored() {
             // The WAL stays, and must not be applied to the backup.
             None => fs::remove_file(host.path("ordain.db")).unwrap(),
         }
-        assert!(
-            host.db("restore", "backup.db", &["--dnssec-keys", "current"]).unwrap_err().contains("no keys")
-        );
         assert!(host.db("restore", "backup.db", &[]).unwrap().contains("missing or cannot be read"));
         host.server.start_again();
         assert_works(&host.server, &host.zone).await;
     }
+}
+
+#[test]
+fn restore_without_a_ledger_lists_the_credentials_and_can_revoke_them() {
+    let mut host = BackedUp::new();
+    host.server.kill();
+    // Another machine has neither the database nor its state folder.
+    let folder = tempfile::tempdir().unwrap();
+    let config = fs::read_to_string(host.path("ordain.toml")).unwrap();
+    let [old, new] = [host.folder.path(), folder.path()].map(|path| path.display().to_string());
+    fs::write(folder.path().join("ordain.toml"), config.replace(&old, &new)).unwrap();
+    let (backup, config) = (format!("{old}/backup.db"), format!("{new}/ordain.toml"));
+    let restore = |flag: &str| run(&["db", "restore", &backup, "--config", &config, flag]).unwrap();
+    let text = restore("--dry-run");
+    for part in ["no ledger has survived", "will work (1): TSIG key key", "--revoke-credentials"] {
+        assert!(text.contains(part), "{text}");
+    }
+    assert!(restore("--revoke-credentials").contains("revoked (1): TSIG key key"));
+    assert!(restore("--dry-run").contains("the TSIG key key stays revoked"));
 }
 
 #[tokio::test]
@@ -214,15 +232,14 @@ async fn zone_signing_key_that_rolled_after_the_backup_is_kept() {
     let in_use = answer(&dns, "split.example.", RecordType::DNSKEY, true).await.unwrap();
     host.server.kill();
 
-    assert!(host.db("restore", "signed.db", &[]).unwrap_err().contains("--dnssec-keys current"));
-    host.db("restore", "signed.db", &["--dnssec-keys", "current"]).unwrap();
+    assert!(host.db("restore", "signed.db", &[]).unwrap().contains("keeps its newest DNSSEC keys"));
     host.server.start_again();
     let restored = answer(&dns, "split.example.", RecordType::DNSKEY, true).await.unwrap();
     assert!(!restored.is_empty() && restored.iter().all(|key| in_use.contains(key)), "{restored:?}");
 }
 
 #[test]
-fn keys_of_an_older_database_are_not_offered() {
+fn keys_that_were_given_up_return_only_with_the_replaced_database() {
     let mut host = BackedUp::new();
     let switch = |host: &BackedUp, zone: &str, enabled: bool| {
         host.server.put(&format!("{zone}/dnssec"), json!({"enabled": enabled})).is(200);
@@ -242,9 +259,13 @@ fn keys_of_an_older_database_are_not_offered() {
     host.server.delete(&first).is(202);
     host.server.until(&first, |status, _| status == 404);
     create(&host);
-    host.db("backup", "newer.db", &[]).unwrap();
     host.server.kill();
-    host.db("restore", "older.db", &[]).unwrap_err();
-    host.db("restore", "older.db", &["--dnssec-keys", "backup"]).unwrap();
-    host.db("restore", "newer.db", &[]).unwrap();
+    let kept = |file: &str, more: &[&str]| {
+        host.db("restore", file, more).unwrap().matches("keeps its newest DNSSEC").count()
+    };
+    assert_eq!(kept("older.db", &["--dry-run"]), 2);
+    assert_eq!(kept("older.db", &["--dnssec-keys", "backup"]), 0);
+    // No ledger brings the lost keys back, and the backup's keys do not replace them when the restore is undone.
+    assert!(!host.db("restore", "older.db", &["--dry-run"]).unwrap().contains("example.org. keeps"));
+    assert_eq!(kept(&host.files("ordain.db.before-restore-")[0], &[]), 0);
 }

@@ -8,7 +8,7 @@ use super::canonical::{hash_of_owner, hashed_owner, owner_of_hash, position};
 use super::key::{Key, SigningKey};
 use super::lifecycle::{Lifecycle, Moment, Phase, Policy, Wait};
 use super::start::Start;
-use super::{Algorithm, Options, Role, Scheme};
+use super::{Algorithm, Role};
 use crate::dns::name::Name;
 use crate::dns::rdata::lower_names;
 use crate::dns::record_type::RecordType;
@@ -81,29 +81,6 @@ fn wait_out(lifecycle: &mut Lifecycle, at: &mut Moment) {
         }
         at.now = at.now.plus(Duration::from_secs(365 * 86_400));
         lifecycle.advance(at).unwrap();
-    }
-}
-
-#[test]
-fn states_of_a_zsk_rollover_conflict_in_caches_unless_they_are_neighbours() {
-    let (zone, policy) = (ZoneId::random(), Policy::default());
-    let at = &mut Moment { now: Timestamp::default(), zone, generation: Generation::FIRST, policy };
-    let options = Options { scheme: Scheme::Split, ..Options::default() };
-    let mut zone = Lifecycle::start(Start { options, ..Start::default() }, at).unwrap();
-    wait_out(&mut zone, at);
-    let mut states = vec![zone.clone()];
-    zone.roll(Role::Zsk, at).unwrap();
-    states.push(zone.clone());
-    for phase in [Phase::SwapZsk, Phase::Stable] {
-        zone.reached_servers(0, at);
-        zone.advance(at).unwrap();
-        assert_eq!(zone.phase, phase);
-        states.push(zone.clone());
-    }
-    for (first, one) in states.iter().enumerate() {
-        for (second, other) in states.iter().enumerate() {
-            assert_eq!(one.conflicts_in_caches(other), first.abs_diff(second) > 1, "{first} and {second}");
-        }
     }
 }
 

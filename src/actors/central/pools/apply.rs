@@ -241,7 +241,7 @@ impl Fence {
     }
 }
 
-pub(super) async fn put(
+pub(crate) async fn put(
     tx: &mut dyn Tx,
     wanted: &Pool,
     catalog: Option<&CatalogSpec>,

@@ -86,7 +86,7 @@ pub(super) async fn is_current(
 }
 
 /// Gives the pool this catalog, replacing one of another name.
-pub(super) async fn put(
+pub(crate) async fn put(
     tx: &mut dyn Tx,
     pool: PoolId,
     wanted: &CatalogSpec,
@@ -112,7 +112,7 @@ pub(super) async fn put(
 }
 
 /// Deletes a pool's catalog zone and its key. Returns false if the pool has none.
-pub(super) async fn delete(tx: &mut dyn Tx, pool: PoolId, now: Timestamp) -> Result<bool, StoreError> {
+pub(crate) async fn delete(tx: &mut dyn Tx, pool: PoolId, now: Timestamp) -> Result<bool, StoreError> {
     let Some(mut zone) = lock(tx, pool).await? else { return Ok(false) };
     if let Some(key) = key_of(tx, &zone).await? {
         tsig_keys::delete(tx, key.id).await?;

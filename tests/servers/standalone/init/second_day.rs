@@ -166,6 +166,7 @@ async fn first_server_is_rebuilt_from_an_archive_and_its_key() {
         printed.contains("name servers: ns1.example.org.\n") && printed.contains("while the old one runs"),
         "{printed}"
     );
+    assert!(printed.contains("no ledger has survived") && printed.contains("static token"), "{printed}");
     assert_eq!(names(&host, "etc"), ["admin.token", "ordain.toml", "pools.yaml"]);
     assert_eq!((host.read("etc/ordain.toml"), host.read("etc/pools.yaml")), (config, pools));
     assert_eq!(host.read("policy.yaml"), "{}\n");
@@ -212,7 +213,7 @@ async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address(
 
     // The archive has the other address, and services of the lost host.
     server.kill();
-    assert!(host.run(0, "db restore archive.db", "").contains("pools.yaml replaces the backup's pools"));
+    assert!(host.run(0, "db restore archive.db", "").contains("keeps its newest definition"));
     let sql = "SELECT COUNT(*) FROM service_statuses WHERE status <> 'STOPPED'";
     let database = rusqlite::Connection::open(host.path("data/ordain.db")).unwrap();
     assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap(), 0);

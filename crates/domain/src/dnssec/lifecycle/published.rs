@@ -40,16 +40,6 @@ impl Lifecycle {
         published.map(|(key, _)| key.dnskey()).chain(self.extra.iter().map(Dnskey::wire)).collect()
     }
 
-    /// True if a resolver that has cached the DNSKEY set of one of the two cannot validate the records of the other.
-    /// The steps of a rollover never do that, but a restore that goes back over several steps does.
-    pub fn conflicts_in_caches(&self, other: &Self) -> bool {
-        let is_bogus = |signer: &Self, cached: &Self| {
-            let dnskeys = cached.dnskeys();
-            !signer.signing_keys().any(|key| key.role.signs_data() && dnskeys.contains(&key.dnskey()))
-        };
-        !self.keys.is_empty() && !other.keys.is_empty() && (is_bogus(self, other) || is_bogus(other, self))
-    }
-
     /// The records of the DNSKEY, CDS and CDNSKEY sets.
     pub fn key_sets(&self, apex: &Name) -> [(u16, Vec<Vec<u8>>); 3] {
         let (cds, cdnskey) = match self.enabled {

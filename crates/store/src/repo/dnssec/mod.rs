@@ -35,6 +35,8 @@ use crate::value::{Value, args, json};
 const SOON: Duration = Duration::from_secs(300);
 
 /// A zone that is signed, or is being switched on or off.
+///
+/// The ledger's triggers compare the JSON that precedes `signed`, so `lifecycle` must stay the only field before it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     pub lifecycle: Lifecycle,
@@ -161,14 +163,15 @@ pub async fn put(
     tx.defer(retired.sql, retired.args).await
 }
 
-/// Adds private keys as another database with the same `[secrets] keys` has stored them.
+/// Writes private keys as another database with the same `[secrets] keys` has stored them.
 pub async fn put_stored_secrets(
     tx: &mut dyn Tx,
     zone: ZoneId,
-    secrets: &[(Uuid, String)],
+    secrets: &[(Uuid, Secret)],
 ) -> Result<(), StoreError> {
-    let sql = "INSERT INTO dnssec_keys (id, zone_id, secret) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING";
-    for (id, secret) in secrets {
+    let sql = "INSERT INTO dnssec_keys (id, zone_id, secret) VALUES ($1, $2, $3) \
+               ON CONFLICT (id) DO UPDATE SET secret = excluded.secret";
+    for (id, Secret(secret)) in secrets {
         tx.defer(sql, args![*id, zone, secret.as_str()]).await?;
     }
     Ok(())
@@ -224,6 +227,15 @@ pub async fn end_backoffs(tx: &mut dyn Tx, now: Timestamp) -> Result<u64, StoreE
 pub async fn last_event(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Generation>, StoreError> {
     let sql = "SELECT generation FROM dnssec_events WHERE zone_id = $1 ORDER BY generation DESC LIMIT 1";
     tx.row(sql, args![zone]).await?.map(|mut row| row.generation("generation")).transpose()
+}
+
+/// The live zones in which this step awaits its publication.
+pub async fn with_unpublished_event(tx: &mut dyn Tx, event: &str) -> Result<Vec<(ZoneId, Name)>, StoreError> {
+    let sql = "SELECT z.id, z.name FROM zones z WHERE z.deleted = '0' AND z.status <> 'ACTIVE' AND EXISTS \
+               (SELECT 1 FROM dnssec_events e WHERE e.zone_id = z.id AND e.generation > z.published_generation \
+               AND e.event = $1) ORDER BY z.id";
+    let rows = tx.rows(sql, args![event]).await?;
+    rows.into_iter().map(|mut row| Ok((row.id("id")?, row.name("name")?))).collect()
 }
 
 /// Records the step that a generation publishes.
