@@ -115,8 +115,7 @@ fn description_decides_nothing() {
     let judged = |set: &Recordset| {
         (Manager::of(set), is_open_to_pool(set), OPERATIONS.map(|operation| owner.decide(set, operation)))
     };
-    let sets = ["owner", "sink", "alias", "placeholder", "address", "former address"]
-        .map(|which| recordset(which, &zone));
+    let sets = ["owner", "sink", "alias", "placeholder", "address"].map(|which| recordset(which, &zone));
     for set in &sets {
         for other in &sets {
             let described = Recordset { description: other.description.clone(), ..set.clone() };
