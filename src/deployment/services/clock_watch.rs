@@ -151,7 +151,7 @@ impl ClockWatch {
 
     async fn ask_second_servers(&mut self) -> Evidence {
         if let Some((votes, asked_at)) = &self.second_servers
-            && asked_at.elapsed() < ASK_INTERVAL
+            && asked_at.elapsed() < ASK_INTERVAL.min(self.wait / HEARTBEATS_FOR_VOTES)
         {
             return votes.clone();
         }

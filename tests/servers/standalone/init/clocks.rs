@@ -110,6 +110,9 @@ fn second_server_contradicts_a_jump_ahead() {
     second.init(0, &format!("--ns ns2.example.org=127.0.0.1 --secondary-of {}", first.dns));
     let _ns2 = second.start();
     first.run(0, "pool add-server", &second.read("etc/join-code"));
+    // The start applies the edited pool file.
+    restart_with(&first, &mut server, "+0");
+    server.until_ready();
     let before = signed_at(&first);
 
     restart_with(&first, &mut server, "+30d");

@@ -57,7 +57,10 @@ impl Jump {
         let is_correction = step < 0 && (0..=DAY.as_secs().cast_signed()).contains(&sum);
         let seconds =
             if known.is_some_and(Self::is_pending) || is_correction || agrees(sum) { sum } else { step };
-        (!agrees(seconds)).then_some(Self { seconds, age: Duration::ZERO })
+        // A machine that sleeps every night must still come to trust its clock.
+        let is_night = (0..DAY.as_secs().cast_signed()).contains(&step);
+        let earlier = known.filter(|jump| is_night && jump.seconds > 0 && jump.is_pending());
+        (!agrees(seconds)).then_some(Self { seconds, age: earlier.map_or(Duration::ZERO, |jump| jump.age) })
     }
 
     /// True while the jump casts doubt on the clock.
@@ -120,9 +123,11 @@ impl Evidence {
         Self { database, others, lacks_a_vote, jump: None }
     }
 
-    /// True if another host has another time. A jump does not age meanwhile.
+    /// True if another host has a time that this clock has jumped over. A jump does not age meanwhile.
     pub fn is_disputed(&self) -> bool {
-        self.others.iter().any(|other| !agrees(*other))
+        let jump = self.jump.map_or(0, |jump| jump.seconds);
+        let is_skipped = |other: i64| agrees(other - other.clamp((-jump).min(0), (-jump).max(0)));
+        self.others.iter().any(|other| !agrees(*other) && is_skipped(*other))
     }
 }
 
@@ -160,7 +165,7 @@ pub fn judge(evidence: &Evidence, wait: Duration) -> Trust {
     }
     match evidence.jump.filter(|jump| jump.is_pending()) {
         None => Trust::Confirmed,
-        Some(_) if against > 0 => Trust::Doubtful(Doubt::Disputed),
+        Some(_) if evidence.is_disputed() => Trust::Doubtful(Doubt::Disputed),
         Some(jump) if jump.seconds < 0 => Trust::Doubtful(Doubt::WentBack),
         Some(jump) if evidence.lacks_a_vote && jump.age < wait => Trust::Doubtful(Doubt::Unchecked),
         Some(jump) => Trust::Unconfirmed(jump.age),
@@ -318,6 +323,14 @@ mod tests {
             ("a day after that", 0, vec![], false, Some((YEAR, 24 * HOUR)), Confirmed),
             ("an hour after a stop of an hour", 0, vec![], false, Some((HOUR, HOUR)), Confirmed),
             ("the second server contradicts", 0, vec![-YEAR], false, Some((YEAR, 0)), Doubtful(Disputed)),
+            (
+                "a stop cannot explain the second server",
+                0,
+                vec![2 * HOUR],
+                false,
+                Some((HOUR, 0)),
+                Unconfirmed(Duration::ZERO),
+            ),
             ("the second server confirms", 0, vec![1], false, Some((-YEAR, 0)), Confirmed),
         ] {
             let evidence = Evidence { database, others, lacks_a_vote, jump: jumped.map(jump) };
@@ -344,6 +357,7 @@ mod tests {
             ("back is corrected", Some((-YEAR, 10)), 2, YEAR + 60, None),
             ("back stays after a stop", Some((-YEAR, 10)), 0, HOUR, Some((HOUR - YEAR, 0))),
             ("an old stop excuses no jump back", Some((YEAR, day)), 2, -MONTH, Some((-MONTH, 0))),
+            ("a night's sleep keeps the age", Some((day, HOUR)), 0, 16 * HOUR, Some((40 * HOUR, HOUR))),
             ("stops do not add up", Some((HOUR, HOUR)), 0, HOUR, Some((HOUR, 0))),
         ] {
             assert_eq!(Jump::follow(known.map(jump), time(ran), step), expected.map(jump), "{case}");
