@@ -157,6 +157,13 @@ pub(super) fn find(settings: &mut Settings) {
     find_for(settings, &OWNERS, None);
 }
 
+/// Like [`find`], for a command that has not read the database's URL. Only PostgreSQL has a local copy.
+pub(super) fn find_of_copy(settings: &mut Settings) {
+    if let Some(folder) = (Places { sqlite_file: None, ..Places::of(settings) }).in_use(&OWNERS) {
+        settings.state_folder = StateFolder::At(folder);
+    }
+}
+
 /// Sets the folder for a command about the process that runs `services` from `file`, or is going to.
 pub(super) fn find_for(settings: &mut Settings, services: &[ServiceName], file: Option<&Path>) {
     let mut places = Places::of(settings);
