@@ -72,6 +72,9 @@ BEGIN
 END
 $$;
 
+-- Writers lock a zone before its other rows, so the triggers' locks must be taken in that order too.
+LOCK TABLE zones IN EXCLUSIVE MODE;
+
 -- These run at the commit, so that the ledger's lock is the last that a transaction takes.
 CREATE CONSTRAINT TRIGGER api_tokens_ledger AFTER DELETE ON api_tokens
     INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION keep_fact();

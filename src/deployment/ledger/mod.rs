@@ -9,7 +9,8 @@
 //! - Both methods can be cancelled at any point, and repeated.
 
 mod file;
-#[cfg(all(test, feature = "testing"))]
+#[cfg(test)]
+#[cfg(feature = "testing")]
 mod tests;
 
 use std::collections::HashMap;
@@ -134,14 +135,19 @@ impl LedgerFile {
         Ok(applied)
     }
 
-    async fn merge(&self, store: &Store, deployment: &str) -> Result<(), LedgerError> {
+    /// The subjects of which the file has a newer fact than the table. It only reads.
+    pub(crate) async fn newer(&self, store: &Store, deployment: &str) -> Result<Vec<Subject>, LedgerError> {
         let mut own = self.with_file(deployment, File::stamps).await?;
         let rows = store.read(|tx| Box::pin(ledger::stamps_after(tx, i64::MIN))).await?;
         let stored: HashMap<Subject, Stamp> = rows.into_iter().collect();
         own.retain(|subject, stamp| stamp.enters_database(stored.get(subject).copied()));
         let mut newer = Vec::from_iter(own.into_keys());
         newer.sort_unstable();
-        for batch in newer.chunks(BATCH_SIZE) {
+        Ok(newer)
+    }
+
+    async fn merge(&self, store: &Store, deployment: &str) -> Result<(), LedgerError> {
+        for batch in self.newer(store, deployment).await?.chunks(BATCH_SIZE) {
             let batch = batch.to_vec();
             let facts = &self.with_file(deployment, move |file| file.get(&batch)).await?;
             store.transact(|tx| Box::pin(ledger::merge(tx, facts))).await?;

@@ -89,7 +89,7 @@ async fn newest_secret_wins_whichever_host_comes_first() {
     let mut new = Host::following(&lost).await;
 
     let restored = with_key(&key).await;
-    let raise = "INSERT INTO database_mark VALUES (1, 1000, FALSE)";
+    let raise = "INSERT INTO database_mark (id, lowest, goes_back) VALUES (1, 1000, FALSE)";
     restored.transact(|tx| Box::pin(tx.run(raise, args![]))).await.unwrap();
     // An older database takes nothing from a file.
     new.file.follow(&restored, ID).await.unwrap();

@@ -51,12 +51,33 @@ pub(crate) async fn enforce(store: &Store, clock: Clock) -> Result<Applied, Stor
     for ended in store.transact(|tx| Box::pin(credentials::end_pending(tx))).await? {
         applied.changes.push(format!("the {ended} stays revoked"));
     }
-    let pending = store.read(|tx| Box::pin(ledger::pending(tx))).await?;
+    let mut pending = store.read(|tx| Box::pin(ledger::pending(tx))).await?;
     if pending.iter().any(|subject| subject.kind == Kind::Signing) {
         // The round of checks says how far the serials of the newly signed versions must skip.
         restore::notice(store, clock.now()).await?;
     }
-    for subject in pending {
+    // A fact can free the name that an earlier one needs.
+    while !pending.is_empty() {
+        applied.failures.clear();
+        let count = pending.len();
+        pending = enforce_each(store, clock, pending, &mut applied).await?;
+        if pending.len() == count {
+            break;
+        }
+    }
+    applied.failures.extend(restored_keys::sign_all(store, clock).await?);
+    Ok(applied)
+}
+
+/// Returns the subjects whose facts were refused.
+async fn enforce_each(
+    store: &Store,
+    clock: Clock,
+    subjects: Vec<Subject>,
+    applied: &mut Applied,
+) -> Result<Vec<Subject>, StoreError> {
+    let mut refused = Vec::new();
+    for subject in subjects {
         let now = clock.now();
         match store.transact(|tx| Box::pin(enforce_one(tx, subject, now))).await {
             Ok(change) => applied.changes.extend(change),
@@ -69,11 +90,11 @@ pub(crate) async fn enforce(store: &Store, clock: Clock) -> Result<Applied, Stor
                     _ => "TSIG key",
                 };
                 applied.failures.push(format!("cannot bring the {what} {} up to date: {reason}", subject.id));
+                refused.push(subject);
             }
         }
     }
-    applied.failures.extend(restored_keys::sign_all(store, clock).await?);
-    Ok(applied)
+    Ok(refused)
 }
 
 /// Gives a zone that was created again under its old id the owner and the DNSSEC keys that the ledger has. The zone's
