@@ -33,6 +33,7 @@ mod record_list;
 pub mod record_rules;
 pub mod recordset;
 pub mod recordset_rules;
+pub mod recovery;
 pub mod refresh_due;
 pub mod serial_check;
 pub mod status;

@@ -41,6 +41,8 @@ pub enum Activity {
 pub enum Reason {
     /// This host has served zones, and an empty database has taken the place of theirs.
     EmptyDatabase,
+    /// The database lacks changes that this host has read, and the host is repairing it.
+    OlderDatabase,
     /// The database has never been this deployment's, as far as the process knows.
     WrongDatabase,
     /// A starting process has found a wrong database. mdns has read nothing from it, and may answer from its local copy.
@@ -76,6 +78,7 @@ impl Reason {
     pub const fn condition(self) -> Option<&'static str> {
         match self {
             Self::EmptyDatabase
+            | Self::OlderDatabase
             | Self::WrongDatabase
             | Self::WrongDatabaseAtStart
             | Self::FormerDatabase
@@ -96,7 +99,9 @@ impl Reason {
             Writes,
         };
         match self {
-            Self::EmptyDatabase => &[Writes, PeriodicWork, Signing, PoolChanges, Database, DnsReads],
+            Self::EmptyDatabase | Self::OlderDatabase => {
+                &[Writes, PeriodicWork, Signing, PoolChanges, Database, DnsReads]
+            }
             Self::WrongDatabase if has_broker => {
                 &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
             }
@@ -198,8 +203,9 @@ mod tests {
         DnsReads,
     ];
     /// "broker" means yes with a broker, and no without one.
-    const TABLE: [(Reason, &str); 15] = [
+    const TABLE: [(Reason, &str); 16] = [
         (Reason::EmptyDatabase, "yes no no no no yes yes no yes no"),
+        (Reason::OlderDatabase, "yes no no no no yes yes no yes no"),
         (Reason::WrongDatabase, "no no no no no no no yes broker yes"),
         (Reason::WrongDatabaseAtStart, "yes no no no no no no yes broker no"),
         (Reason::FormerDatabase, "yes no no no no broker broker yes broker yes"),

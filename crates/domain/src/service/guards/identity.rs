@@ -115,16 +115,60 @@ pub fn is_shared_url(url: &str) -> bool {
     !hosts.is_empty() && !is_local
 }
 
+/// What a database is to a host's memory of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Age {
+    /// It has all that the host has read, or the host knows nothing of it.
+    Current,
+    /// It lacks changes that the host has read, as a backup, a snapshot or a lagging standby does.
+    Older,
+    /// It has no zones, and has replaced the database whose zones the host has served.
+    Empty,
+}
+
+/// `served` is the id of the database whose zones the host has served. `has_mark` is false if `found` lacks the newest
+/// mark that the host has read of it.
+pub fn age(found: &DatabaseIdentity, served: Option<&str>, has_mark: bool) -> Age {
+    if served.is_some_and(|id| found.is_empty_replacement_of(id)) {
+        Age::Empty
+    } else if has_mark {
+        Age::Current
+    } else {
+        Age::Older
+    }
+}
+
 /// The finding of a host that has served zones, beside an empty database at `location`.
-pub fn empty_replacement_finding(location: &str) -> Finding {
+pub fn empty_replacement_finding(location: &str, is_postgres: bool) -> Finding {
+    let fix = if is_postgres {
+        "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished. \
+         If [database] url is wrong, correct it. Without a dump, run `ordain db accept-empty` here"
+    } else {
+        "stop Ordain, and run `ordain db restore FILE`. If [database] url is wrong, correct it. To give up all zones, \
+         run `ordain db accept-empty`"
+    };
     Finding::new(
         Check::DatabaseIdentity,
         format!(
             "another database: {location} is empty, but this host has served zones, so it leaves it alone"
         ),
-        "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished. \
-         If [database] url is wrong, correct it. To give up all zones, run `ordain db accept-empty` here",
+        fix,
     )
+}
+
+/// The finding of a host that repairs the database at `location`. `failure` is why its last attempt has failed.
+pub fn older_finding(location: &str, failure: Option<&str>) -> Finding {
+    let problem = format!(
+        "the database {location} has gone back, so this host takes no changes until it has repaired it"
+    );
+    match failure {
+        None => Finding::new(Check::DatabaseIdentity, problem, "wait; this needs no action"),
+        Some(failure) => Finding::new(
+            Check::DatabaseIdentity,
+            format!("{problem}. That has failed: {failure}"),
+            "remove that cause, and the repair goes on by itself",
+        ),
+    }
 }
 
 #[cfg(test)]
@@ -213,6 +257,9 @@ mod tests {
             ("no-id no-zones", true),
         ] {
             assert_eq!(database(kind).is_empty_replacement_of("a"), expected, "{kind}");
+            let ages = [true, false].map(|has_mark| age(&database(kind), Some("a"), has_mark));
+            assert_eq!(ages, if expected { [Age::Empty; 2] } else { [Age::Current, Age::Older] }, "{kind}");
+            assert_eq!(age(&database(kind), None, true), Age::Current, "{kind}");
         }
     }
 }

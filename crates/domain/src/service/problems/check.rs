@@ -114,6 +114,8 @@ checks! {
             "The disk of SQLite, the coordinator or a state folder has less than 10 % and less than 200 MiB free.";
         LocalCopy "local copy" Warning
             "A central or mdns lacks a writable state folder. Or the local copy is unusable, or was replaced within ten minutes.";
+        Recovery "recovery" Warning
+            "The database has gone back. `ordain db recover` lists the zones.";
         LostZones "lost zones" Warning "A name server has saved zones that the database has lost, as after a restore.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Tokens "tokens" Warning

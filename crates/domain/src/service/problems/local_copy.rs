@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
+use crate::dns::host_port::HostPort;
 use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
+use crate::dns::ttl::Ttl;
 use crate::dns::zonefile::{ALIAS_COMMENT, PROJECT_COMMENT, to_zone_file};
 use crate::ids::ProjectId;
 use crate::service::problems::check::Check;
@@ -11,12 +13,14 @@ use crate::service::problems::finding::Finding;
 use crate::zone::delta::RrSet;
 
 const MAX_NAMED_ZONES: usize = 10;
+const MASTER_COMMENT: &str = "; ordain-master: ";
 
 /// What an import needs beside a zone's served records.
 #[derive(Debug, Default)]
 pub struct Unserved {
     pub project: Option<ProjectId>,
     pub aliases: Vec<(Name, RrSet)>,
+    pub masters: Vec<HostPort>,
 }
 
 impl Unserved {
@@ -30,10 +34,30 @@ impl Unserved {
                 lines.push(format!("{ALIAS_COMMENT}{name}{ttl} IN ALIAS {target}\n"));
             }
         }
+        lines.extend(self.masters.iter().map(|at| format!("{MASTER_COMMENT}{} {}\n", at.host, at.port)));
         // A line break would end the comment.
         let project = self.project.as_ref().filter(|id| !id.as_str().contains(char::is_control));
         lines.extend(project.map(|id| format!("{PROJECT_COMMENT}{id}\n")));
         lines.concat()
+    }
+
+    /// The inverse of [`Self::comments`].
+    pub fn from_comments(text: &str) -> Self {
+        let alias = |line: &str| {
+            let (owner, target) = line.strip_prefix(ALIAS_COMMENT)?.split_once(" IN ALIAS ")?;
+            let (name, ttl) = owner.split_once(' ').unzip();
+            let ttl = ttl.and_then(|ttl| ttl.parse().ok()).map(Ttl::from_wire);
+            Some((Name::parse(name.unwrap_or(owner)).ok()?, RrSet { ttl, records: vec![target.to_owned()] }))
+        };
+        let master = |line: &str| {
+            let (host, port) = line.strip_prefix(MASTER_COMMENT)?.split_once(' ')?;
+            Some(HostPort::new(host.to_owned(), port.parse().ok()?))
+        };
+        Self {
+            masters: text.lines().filter_map(master).collect(),
+            project: text.lines().find_map(|line| line.strip_prefix(PROJECT_COMMENT)).map(ProjectId::new),
+            aliases: text.lines().filter_map(alias).collect(),
+        }
     }
 }
 
