@@ -1,9 +1,11 @@
 -- The database's mark is its greatest position in the change feed or in the ledger. lowest keeps it from falling when
 -- a zone is purged, and lifts it above the marks that a restore has lost. goes_back announces a restore on purpose.
+-- accepted_at is when a person has told the hosts to use this server although it is a former primary.
 CREATE TABLE database_mark (
-    id        BIGINT PRIMARY KEY CHECK (id = 1),
-    lowest    BIGINT NOT NULL,
-    goes_back BOOLEAN NOT NULL
+    id          BIGINT PRIMARY KEY CHECK (id = 1),
+    lowest      BIGINT NOT NULL,
+    goes_back   BOOLEAN NOT NULL,
+    accepted_at BIGINT
 );
 
 -- The database has lost whatever had a mark between kept_mark and next_mark. One edit recovers it.
@@ -13,11 +15,11 @@ CREATE TABLE database_gaps (
     noticed_at    BIGINT NOT NULL,
     is_deliberate BOOLEAN NOT NULL,
     is_recovered  BOOLEAN NOT NULL,
-    edit_id       UUID NOT NULL
+    edit_id       TEXT NOT NULL
 );
 
--- What the recovery of a gap has done with a zone. generation is that of the host's copy. zone_file has a version that
--- was not applied. The zone itself may be missing.
+-- What the recovery of a gap has done with a zone. generation is that of the host's copy. saved has, as JSON, a
+-- version that was not applied. The zone itself may be missing.
 CREATE TABLE recovered_zones (
     kept_mark    BIGINT NOT NULL,
     zone_id      UUID NOT NULL,
@@ -26,7 +28,7 @@ CREATE TABLE recovered_zones (
     host         TEXT NOT NULL,
     outcome      TEXT NOT NULL,
     reason       TEXT,
-    zone_file    TEXT,
+    saved        TEXT,
     is_dismissed BOOLEAN NOT NULL,
     PRIMARY KEY (kept_mark, zone_id)
 );

@@ -295,6 +295,11 @@ impl Store {
         self.driver.is_remote()
     }
 
+    /// What this store knows of PostgreSQL's primaries.
+    pub fn timeline(&self) -> Option<&driver::Timeline> {
+        self.driver.timeline()
+    }
+
     /// True if batching reads pays off, because reading several rows costs little more than reading one.
     #[must_use]
     pub fn is_worth_sharing(&self) -> bool {
@@ -307,7 +312,8 @@ impl Store {
     /// If acquiring a connection times out.
     pub async fn begin(&self, mode: Mode) -> Result<Box<dyn Tx>, StoreError> {
         if !self.allows(Activity::Database) {
-            return Err(StoreError::empty_replacement());
+            let reason = String::from("it is empty or has gone back, and this host has served newer zones");
+            return Err(StoreError::Unavailable { reason });
         }
         if !self.is_open() {
             return Err(StoreError::Unavailable { reason: String::from("it has not passed its last check") });

@@ -19,9 +19,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 
 pub use self::dialect::Dialect;
-pub use self::postgres::PostgresDriver;
 pub(super) use self::postgres::failure;
 pub use self::postgres::url as postgres_url;
+pub use self::postgres::{PostgresDriver, Primary, Timeline};
 pub use self::sqlite::SqliteDriver;
 use super::error::StoreError;
 use super::row::Row;
@@ -64,6 +64,11 @@ pub trait Driver: Send + Sync + Debug + 'static {
 
     /// True if each query is a round trip to another process.
     fn is_remote(&self) -> bool;
+
+    /// Decides which servers get connections. Only an engine with standbys has one.
+    fn timeline(&self) -> Option<&Timeline> {
+        None
+    }
 
     /// Checks that writes can still be made durable.
     ///

@@ -51,7 +51,7 @@ pub(super) struct Connector {
     order: Arc<HostOrder>,
     accepts_standby: bool,
     pub(super) expiry: Arc<Expiry>,
-    timeline: Timeline,
+    pub(super) timeline: Timeline,
     /// Set once a connection has been compared with the other hosts.
     has_compared: Arc<AtomicBool>,
     /// `None` if only a primary is used.

@@ -58,6 +58,7 @@ use tokio_postgres::config::Host;
 use self::connect::Connector;
 use self::readers::Readers;
 use self::statistics::Growth;
+pub use self::timeline::{Primary, Timeline};
 use self::tx::PostgresTx;
 use self::url::Target;
 use self::writers::Writers;
@@ -191,6 +192,10 @@ impl Driver for PostgresDriver {
 
     fn is_remote(&self) -> bool {
         true
+    }
+
+    fn timeline(&self) -> Option<&Timeline> {
+        Some(&self.connector.timeline)
     }
 
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {

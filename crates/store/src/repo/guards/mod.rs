@@ -3,3 +3,4 @@
 pub mod fences;
 pub mod idempotency;
 pub mod identity;
+pub mod recovery;

@@ -33,17 +33,18 @@ pub async fn page(
     read(tx, query).await
 }
 
-/// Returns the project and the aliases of those of these zones that have a row. There must be at least one id.
+/// Returns the project, the masters and the aliases of those of these zones that have a row. There must be at least one id.
 pub async fn unserved(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<BTreeMap<ZoneId, Unserved>, StoreError> {
     let mut query = Query::new(
-        "SELECT z.id, z.project_id, r.name, r.ttl, r.records FROM zones z LEFT JOIN aliases a ON a.zone_id = z.id \
-         LEFT JOIN recordsets r ON r.id = a.recordset_id WHERE z.id IN ",
+        "SELECT z.id, z.project_id, z.masters, r.name, r.ttl, r.records FROM zones z \
+         LEFT JOIN aliases a ON a.zone_id = z.id LEFT JOIN recordsets r ON r.id = a.recordset_id WHERE z.id IN ",
     );
     query.bind_set(ids.iter().copied().map(Value::from).collect()).push(" ORDER BY a.name_key");
     let mut zones = BTreeMap::<ZoneId, Unserved>::new();
     for mut row in tx.rows(query.sql, query.args).await? {
         let zone = zones.entry(row.id("id")?).or_default();
         zone.project = row.text_opt("project_id")?.map(ProjectId::new);
+        zone.masters = row.json("masters").unwrap_or_default();
         // A zone without aliases has NULL here. An unreadable alias must not keep the other zones out.
         if let (Ok(name), Ok(ttl), Ok(records)) = (row.name("name"), row.ttl_opt("ttl"), row.json("records"))
         {
