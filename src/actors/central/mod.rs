@@ -6,6 +6,7 @@
 //! - Any number of instances can run concurrently; they coordinate only through the database.
 //!
 //! The modules depend on each other in one direction; `tests/repo/layers/central.rs` has the order. From the top:
+//! - `recovery`, which repairs a database that has gone back.
 //! - The resources of the API: `admin`, `powerdns`, `ownership`, `zone_files`, `recordsets`, `zones` and `pools`.
 //!   `ledger` repeats their changes after a restore.
 //! - What keeps a stored zone consistent and gets it published: `work`, `publishing`, `dnssec`, `repair`, `aliases`,
@@ -30,6 +31,7 @@ mod policy;
 mod powerdns;
 mod publishing;
 mod recordsets;
+pub(crate) mod recovery;
 mod refusals;
 pub(crate) mod repair;
 mod searches;

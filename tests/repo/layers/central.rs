@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use super::{is_test, module_of, paths, sources, text_of};
 
 /// The parts from the bottom up. Each may use only those before it.
-const PARTS: [&str; 25] = [
+const PARTS: [&str; 27] = [
     // What all handlers share.
     "api",
     "refusals",
@@ -42,6 +42,7 @@ const PARTS: [&str; 25] = [
     "ownership",
     "powerdns",
     "admin",
+    "recovery",
 ];
 
 /// A source file of a part.

@@ -20,9 +20,10 @@ use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::service::problems::{causes, lost_hosts, servers, setup};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::problem::Source;
+use ordain_domain::zone::recovery::Outcome;
 use ordain_store::repo::admin::trouble::{self, Affected};
 use ordain_store::repo::admin::{alarms, deployment, ending_tokens, overview, statuses};
-use ordain_store::repo::{key_holds, pools, zones};
+use ordain_store::repo::{key_holds, ledger, pools, recovery, zones};
 use ordain_store::{Dialect, Store, StoreError, Tx, replication};
 
 use crate::actors::central::writer::ns_addresses;
@@ -94,6 +95,7 @@ impl FindingsReader {
         found.extend(dnssec(tx, of_hosts).await?);
         found.extend(token_expiry::findings(&ending_tokens::around(tx, of_hosts).await?, of_hosts));
         found.extend(overdue(tx, of_hosts).await?);
+        found.extend(recovered(tx).await?);
         found.extend(super::parents::findings(tx, &raised, now).await?);
         found.extend(stale_zones(tx, &pools, reported, of_hosts).await?);
         lost_hosts::summarize(&mut found, &services, &pools);
@@ -144,6 +146,24 @@ async fn dnssec(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreEr
         if !found.iter().any(|known| known.is_same_problem(&finding)) {
             found.push(finding);
         }
+    }
+    Ok(found)
+}
+
+async fn recovered(tx: &mut dyn Tx) -> Result<Vec<Finding>, StoreError> {
+    let counts = recovery::count_open(tx).await?;
+    let count = |outcome: Outcome| counts.get(outcome.as_str()).copied().unwrap_or(0);
+    let mut zones = Vec::new();
+    for outcome in Outcome::ALL.into_iter().filter(|outcome| count(*outcome) > 0) {
+        zones.extend(recovery::open(tx, outcome, MAX_HELD_ZONES).await?);
+    }
+    let mut found = ordain_domain::zone::recovery::findings(&zones, count);
+    if let Some(first) = ledger::pending(tx).await?.first() {
+        found.push(Finding::new(
+            Check::Recovery,
+            format!("a pool, a key or a zone's owner is still as in the backup, such as that of {}", first.id),
+            "the log of the recovery or the output of `ordain db restore` has the cause; make that change again",
+        ));
     }
     Ok(found)
 }

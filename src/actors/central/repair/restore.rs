@@ -6,6 +6,7 @@
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::serial_check::serials_to_skip;
 use ordain_store::repo::admin::statuses;
+use ordain_store::repo::recovery::{self, Gap};
 use ordain_store::repo::{catalogs, identity, pools, serial_checks, zones};
 use ordain_store::{Store, StoreError, Tx};
 
@@ -39,14 +40,41 @@ async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
     if !identity::record(tx, &found, now).await? || !found.is_restored() {
         return Ok(false);
     }
+    begin_checks(tx, 0, found.is_fail_over(), now).await.map(|()| true)
+}
+
+/// Like [`notice`], for a host whose `mark` the database lacks. A snapshot has the stored identity, so only such a host
+/// can tell. Returns the gap in which the mark lies.
+pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Result<Option<Gap>, StoreError> {
+    let noticed = store.transact(|tx| {
+        Box::pin(async move {
+            let found = identity::get(tx).await?;
+            let is_first = identity::record(tx, &found, now).await? && found.is_restored();
+            recovery::lock(tx).await?;
+            if is_first || recovery::compare(tx, mark).await?.is_some_and(|(own, _)| own < mark) {
+                begin_checks(tx, mark, found.is_fail_over(), now).await?;
+            }
+            recovery::gap_of(tx, mark).await
+        })
+    });
+    noticed.await
+}
+
+/// Records the gap, which reaches at least to `lost_mark`, and has every zone compared with its name servers.
+async fn begin_checks(
+    tx: &mut dyn Tx,
+    lost_mark: i64,
+    is_fail_over: bool,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    recovery::record_gap(tx, lost_mark, now).await?;
     let (pools, lost) = (pools::ids(tx).await?, statuses::time_unused(tx, now).await?);
-    serial_checks::begin_round(tx, &pools, serials_to_skip(!found.is_fail_over(), lost)).await?;
+    serial_checks::begin_round(tx, &pools, serials_to_skip(!is_fail_over, lost)).await?;
     // Most fail-overs lose nothing, so a zone keeps its status unless a name server shows a difference.
     let mut first =
-        if found.is_fail_over() { Vec::new() } else { zones::last_published(tx, MOST_RECENT_ZONES).await? };
+        if is_fail_over { Vec::new() } else { zones::last_published(tx, MOST_RECENT_ZONES).await? };
     for pool in pools {
         first.extend(catalogs::of_pool(tx, pool).await?.map(|(id, _)| id));
     }
-    zones::propagate_again(tx, &first).await?;
-    Ok(true)
+    zones::propagate_again(tx, &first).await.map(drop)
 }

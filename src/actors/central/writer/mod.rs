@@ -118,10 +118,16 @@ impl ZoneWriter {
             earlier_sets: self.new_sets.len(),
             writer: self,
             request: None,
+            author: Author::default(),
             targets: None,
             now,
             has_generation: false,
         }
+    }
+
+    /// Begins a change that the history shows as this author's. It has no notifications.
+    pub(crate) fn change_as(&mut self, author: Author, now: Timestamp) -> ChangeWriter<'_> {
+        ChangeWriter { author, ..self.change(now) }
     }
 
     /// Begins a change that the caller of `cx` requested.
@@ -211,6 +217,8 @@ struct Request<'a> {
 pub(crate) struct ChangeWriter<'a> {
     writer: &'a mut ZoneWriter,
     request: Option<Request<'a>>,
+    /// The author of a change without a request.
+    author: Author,
     targets: Option<&'a dyn FirstAddresses>,
     now: Timestamp,
     has_generation: bool,
@@ -220,7 +228,7 @@ pub(crate) struct ChangeWriter<'a> {
 
 impl<'a> ChangeWriter<'a> {
     /// Lets new aliases start with the addresses that were looked up for them.
-    pub(crate) const fn with_targets(self, targets: &'a dyn FirstAddresses) -> Self {
+    pub(crate) fn with_targets(self, targets: &'a dyn FirstAddresses) -> Self {
         Self { targets: Some(targets), ..self }
     }
 
@@ -312,7 +320,12 @@ impl<'a> ChangeWriter<'a> {
         self.write_all(tx, writes).await
     }
 
-    async fn write_all(&mut self, tx: &mut dyn Tx, writes: Vec<Write>) -> Result<Vec<Recordset>, StoreError> {
+    /// Makes the writes in their order. Returns the recordsets that it created or replaced.
+    pub(crate) async fn write_all(
+        &mut self,
+        tx: &mut dyn Tx,
+        writes: Vec<Write>,
+    ) -> Result<Vec<Recordset>, StoreError> {
         let mut written = Vec::new();
         for Write { before, after } in writes {
             match (before, after) {
@@ -364,7 +377,8 @@ impl<'a> ChangeWriter<'a> {
         }
         *is_dirty = true;
         if let Some(entry) = edit::journal_entry(zone.progress.generation, before, after) {
-            let author = self.request.as_ref().map(|request| author(request.cx)).unwrap_or_default();
+            let author =
+                self.request.as_ref().map_or_else(|| self.author.clone(), |request| author(request.cx));
             let managed = before.or(after).is_some_and(|set| set.managed);
             let marks = Marks { managed, former: FormerSet::lost_by(before, after) };
             journal.push((Line { zone: zone.id, entry, at: self.now, author }, marks));

@@ -272,7 +272,7 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
 }
 
 /// Makes existing zones the children of `parent`. Each gets a new generation, whose claim delegates it there.
-pub(super) async fn adopt(
+pub(crate) async fn adopt(
     tx: &mut dyn Tx,
     parent: ZoneId,
     children: &[ZoneId],

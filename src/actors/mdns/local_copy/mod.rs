@@ -3,7 +3,7 @@
 //! [`writer`] keeps the file current, and [`reader`] puts its zones into memory.
 //!
 //! Invariants:
-//! - Data flows only from the database into the copy. The copy is read only while the database may not be.
+//! - The copy is read only while the database may not be: for answers, and to repair a database that has gone back.
 //! - A server that has used its copy announces the copy's heartbeat, so it yields to any server with newer data.
 //! - A failure of the file costs only the copy.
 //!
@@ -15,6 +15,7 @@ mod file;
 mod reader;
 mod row;
 mod sweep;
+mod versions;
 mod writer;
 mod zone_files;
 

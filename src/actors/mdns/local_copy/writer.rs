@@ -60,7 +60,7 @@ struct Progress {
     keys: Option<Arc<[TsigKey]>>,
     large_zones_due: Option<Instant>,
     expiries_read: Option<Instant>,
-    /// The zones that have changed in this interval. Their comments are read together, so a change costs no statement.
+    /// The zones that have changed in this pass. Their comments are read together, so a change costs no statement.
     comments_due: BTreeSet<ZoneId>,
     confirmed: Option<Instant>,
 }
@@ -183,8 +183,6 @@ impl Writer {
             progress.sweep(database, &followed, state.confirmed.as_ref()).await?;
             if has_changes || is_time {
                 progress.write_expiries(database).await?;
-            }
-            if is_time {
                 progress.write_comments(database).await?;
             }
         }
