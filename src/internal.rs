@@ -89,6 +89,10 @@ pub mod deployment {
         };
     }
 
+    pub mod recovery {
+        pub use crate::deployment::recovery::commands::{Request, go_back, recover};
+    }
+
     pub mod cluster {
         pub use crate::deployment::cluster::network;
     }

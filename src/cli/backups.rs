@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use ordain::internal::deployment::backups::{self, KeyChoice, RestoreOptions};
 use ordain::internal::deployment::open_store;
+use ordain::internal::deployment::recovery::go_back;
 use ordain_config::designate::Needs;
 use ordain_domain::auth::static_token::TokenHash;
 use ordain_domain::suggestion::suggest;
@@ -15,7 +16,8 @@ use super::{Configured, archive, database_name};
 
 #[derive(Debug, Args)]
 pub(super) struct Restore {
-    /// A file from `ordain db backup`.
+    /// A file from `ordain db backup`, or the URL of a PostgreSQL database into which a dump was restored.
+    #[arg(value_name = "FILE|URL", env = "ORDAIN_RESTORE", hide_env_values = true)]
     file: PathBuf,
     /// Check the backup and print what would be lost, but change nothing.
     #[arg(long)]
@@ -71,6 +73,14 @@ fn print(line: &str) {
 impl Restore {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let (mut config, mut options) = (self.from.load()?, RestoreOptions::default());
+        if let Some(url) = self.file.to_str().filter(|text| text.contains("://")) {
+            anyhow::ensure!(
+                matches!(self.dnssec_keys, Keys::Current) && !self.revoke_credentials && !self.ignore_secrets,
+                "--dnssec-keys, --revoke-credentials and --ignore-secrets are for a SQLite file; nothing was changed"
+            );
+            database_name::print_argument("backup", url);
+            return super::run_in_system(async { Ok(go_back(&config, url, self.dry_run, &print).await?) });
+        }
         super::state_folder::find(&mut config);
         options.dry_run = self.dry_run;
         options.ignores_secrets = self.ignore_secrets;

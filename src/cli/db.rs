@@ -12,6 +12,7 @@ use ordain_store::Store;
 use ordain_store::repo::admin::secrets::{self, Forgetting};
 
 use super::db_backup::Backup;
+use super::db_recover::Recover;
 use super::{Configured, backups, state_folder};
 use crate::cli::migration::to_postgres;
 
@@ -27,13 +28,15 @@ pub(super) enum Db {
     ForgetKey(ForgetKey),
     /// Write a consistent backup of a SQLite database, also while it is in use.
     Backup(Backup),
-    /// Replace the SQLite database of a stopped deployment by a backup. The old database is kept beside it.
+    /// Go back to a backup on purpose. It replaces a stopped SQLite database, and marks a dump for PostgreSQL's exchange.
     Restore(backups::Restore),
     /// Prove a backup: load every zone and open every secret of it. No name server or broker is contacted.
     Drill(backups::Drill),
     /// Make a copy of the database a deployment of its own, so that it runs beside the original.
     Detach(backups::Detach),
-    /// Give up all zones of a lost PostgreSQL database, which stops their DNS, and let the hosts use an empty one.
+    /// Show what the hosts have recovered or saved after the database went back, and apply or dismiss it.
+    Recover(Recover),
+    /// Let the hosts use an empty database. On PostgreSQL, they recover the zones from their local copies.
     AcceptEmpty(Configured),
     /// Write the zones of this host's local copy as files for `ordain zone import`. It needs no database.
     ExportCopy(ExportCopy),
@@ -92,11 +95,12 @@ impl Db {
             Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
+            Self::Recover(recover) => recover.run(),
             Self::Detach(detach) => detach.run(),
             Self::ExportCopy(ExportCopy { directory, mut from }) => {
                 from.prefer_files_of(&[ServiceName::Mdns]);
                 let (mut settings, _) = from.of_services(&[])?;
-                state_folder::find(&mut settings);
+                state_folder::find_of_copy(&mut settings);
                 let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
                 Ok(export_copy(&settings, &directory, &print)?)
             }
@@ -108,8 +112,8 @@ impl Db {
                 super::run_in_system(async move {
                     accept_empty(&settings, &open_store(&settings).await?, &pools).await?;
                     super::print_stdout(
-                        "accepted; DNS can stop from now until the zones are imported. Restart Ordain on each host, make \
-                         new API tokens with `ordain token create`, and run `ordain zone import`\n",
+                        "accepted; on PostgreSQL, the hosts recover the zones from their local copies. Make new API \
+                         tokens with `ordain token create`\n",
                     )
                 })
             }

@@ -14,6 +14,7 @@ mod configured;
 mod database_name;
 mod db;
 mod db_backup;
+mod db_recover;
 mod default_files;
 mod designate;
 mod dev;

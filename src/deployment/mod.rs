@@ -30,6 +30,7 @@ pub(crate) mod policy;
 pub(crate) mod pool_history;
 pub(crate) mod pools;
 mod raft_findings;
+pub(crate) mod recovery;
 mod served_database;
 mod service_list;
 pub(crate) mod services;

@@ -1,55 +1,64 @@
-//! A host's record of the database whose zones it has served, so that it recognises an empty replacement.
+//! A host's memory of the database whose zones it has served, by which it recognises an empty or older replacement.
 //!
-//! The record is the database's id, in a file in the state folder. Without that folder, it lasts only while the process
-//! runs.
+//! It is kept in the state folder. Without that folder, only the id is remembered, and only while the process runs.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use ordain_config::{DatabaseUrl, Settings};
-use ordain_domain::service::guards::identity::{self, DatabaseIdentity};
-use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::guards::identity::DatabaseIdentity;
+use ordain_store::driver::Primary;
 use ordain_store::repo::admin::deployment;
 use ordain_store::{Store, StoreError};
+use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
-use super::comparison::own_user;
 use crate::actors::mdns::local_copy::Place;
 
-const FILE: &str = "database";
+/// Has the id of the last database that had zones.
+const ID_FILE: &str = "database";
+const MEMORY_FILE: &str = "database.json";
 
-#[derive(Debug)]
+/// What a host has read last of its database. A new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Remembered {
+    pub(super) deployment: String,
+    pub(super) mark: i64,
+    pub(super) primary: Primary,
+}
+
+#[derive(Debug, Clone)]
 pub(super) struct ServedDatabase {
-    folder: Option<PathBuf>,
-    /// The database's URL, without the password.
-    location: String,
+    pub(super) folder: Option<PathBuf>,
     pub(super) id: Option<String>,
+    pub(super) remembered: Remembered,
 }
 
 impl ServedDatabase {
     pub(super) fn load(settings: &Settings) -> Self {
         let folder = state_folder(settings).cloned();
-        let text = folder.as_ref().and_then(|folder| std::fs::read_to_string(folder.join(FILE)).ok());
-        let id = text.map(|text| text.trim().to_owned()).filter(|id| !id.is_empty());
-        Self { folder, location: own_user(settings).location, id }
+        let read = |file| std::fs::read_to_string(folder.as_ref()?.join(file)).ok();
+        let id = read(ID_FILE).map(|text| text.trim().to_owned()).filter(|id| !id.is_empty());
+        let remembered =
+            read(MEMORY_FILE).and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+        Self { folder, id, remembered }
     }
 
-    /// Returns the problem if `found` is an empty replacement.
-    pub(super) fn compare(&self, found: &DatabaseIdentity) -> Option<Finding> {
-        let is_replaced = self.id.as_ref().is_some_and(|id| found.is_empty_replacement_of(id));
-        is_replaced.then(|| identity::empty_replacement_finding(&self.location))
+    /// The newest mark that this host has read of `found`.
+    pub(super) fn mark_of(&self, found: &DatabaseIdentity) -> Option<i64> {
+        (found.deployment.as_ref() == Some(&self.remembered.deployment)).then_some(self.remembered.mark)
     }
 
-    /// Records `found` if it has zones.
-    pub(super) fn record(&mut self, found: &DatabaseIdentity) {
-        let is_new = found.has_zones == Some(true) && found.deployment != self.id;
-        let Some(id) = found.deployment.as_ref().filter(|_| is_new) else { return };
-        self.id = Some(id.clone());
-        if let Some(folder) = &self.folder
-            && let Err(error) = write(folder, id)
-        {
-            tracing::warn!(%error, folder = %folder.display(), "failed to record the id of the database");
+    /// Writes what differs from `old`. It blocks.
+    pub(super) fn save(&self, old: &Self) -> io::Result<()> {
+        let Some(folder) = &self.folder else { return Ok(()) };
+        if let Some(id) = self.id.as_ref().filter(|_| self.id != old.id) {
+            write(folder, ID_FILE, id)?;
         }
+        if self.remembered != old.remembered {
+            write(folder, MEMORY_FILE, &serde_json::to_string(&self.remembered)?)?;
+        }
+        Ok(())
     }
 }
 
@@ -57,19 +66,23 @@ pub(super) fn state_folder(settings: &Settings) -> Option<&PathBuf> {
     settings.state_folder_path()
 }
 
-/// Where an mdns keeps its local copy, if it has one.
-pub(super) fn copy_place(settings: &Settings) -> Option<Place> {
-    let is_wanted = settings.mdns.local_copy && matches!(settings.database.url, DatabaseUrl::Postgres(_));
-    let ServedDatabase { folder, id, .. } = ServedDatabase::load(settings);
-    Some(Place { folder: folder.filter(|_| is_wanted)?, served: id })
+/// True if each mdns of the deployment should have a local copy.
+pub(super) const fn wants_copy(settings: &Settings) -> bool {
+    settings.mdns.local_copy && matches!(settings.database.url, DatabaseUrl::Postgres(_))
 }
 
-fn write(folder: &Path, id: &str) -> io::Result<()> {
+/// Where an mdns keeps its local copy, if it has one.
+pub(super) fn copy_place(settings: &Settings) -> Option<Place> {
+    let ServedDatabase { folder, id, .. } = ServedDatabase::load(settings);
+    Some(Place { folder: folder.filter(|_| wants_copy(settings))?, served: id })
+}
+
+fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     std::fs::create_dir_all(folder)?;
     let mut file = NamedTempFile::new_in(folder)?;
-    writeln!(file, "{id}")?;
+    writeln!(file, "{text}")?;
     file.as_file().sync_all()?;
-    file.persist(folder.join(FILE))?;
+    file.persist(folder.join(name))?;
     Ok(())
 }
 

@@ -33,7 +33,7 @@ pub fn accept_empty<'a>(
         }
         let Some(id) = ServedDatabase::load(settings).id else {
             return Err(BackupError::Refused(String::from(
-                "[coordinator] state_path has no record that this host has served zones; run this on a host that \
+                "the state folder has no record that this host has served zones; run this on a host that \
                  reports the empty database, as root or as the service's user. A process without that folder accepts \
                  the database when it restarts",
             )));

@@ -101,7 +101,7 @@ async fn open(config: &Settings, source: &str) -> Result<(Store, Option<PrivateC
 }
 
 /// The store's own advice for an old schema would migrate the configured database, which is not the drill's.
-fn schema_error(error: StoreError) -> BackupError {
+pub(in crate::deployment) fn schema_error(error: StoreError) -> BackupError {
     match error {
         StoreError::Behind { found: 0, .. } => BackupError::Refused(String::from(
             "the database is empty: load the dump with `pg_restore`, and do not run `ordain db migrate` before",

@@ -21,6 +21,7 @@ use thiserror::Error;
 pub use self::accept_empty::accept_empty;
 pub use self::detach::detach;
 pub use self::drill::drill;
+pub(super) use self::drill::schema_error;
 pub use self::export_copy::export_copy;
 pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};

@@ -60,7 +60,9 @@ pub fn restore<'a>(
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
         let DatabaseUrl::SqliteFile(path) = &config.database.url else {
-            return Err(refused("[database] url is not a SQLite file; restore PostgreSQL with pg_restore"));
+            return Err(refused(
+                "[database] url is not a SQLite file; load a dump with pg_restore, and pass its URL",
+            ));
         };
         print(&format!("database: {}", path.display()));
         let database = lock(path, file)?;

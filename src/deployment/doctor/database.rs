@@ -4,12 +4,14 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_domain::service::guards::identity::empty_replacement_finding;
 use ordain_domain::service::problems::check::Check;
 use ordain_store::driver::SqliteDriver;
 use ordain_store::rights::{Rights, ServerVersion};
 use ordain_store::{Store, Vault, key_check};
 
 use super::{Process, Report, fail_over, limited, with_causes};
+use crate::deployment::comparison::own_user;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{ServiceName, connect};
 
@@ -73,7 +75,9 @@ async fn postgres(settings: &Settings, url: &PostgresUrl, writes: bool) -> Resul
     let remark = server.remark().map(|remark| Report::skipped(CHECK, remark)).unwrap_or_default();
     let rights = limited(Rights::of(&store)).await.map_err(failed)?;
     let contents = limited(served_database::read(&store)).await.ok();
-    if let Some(finding) = contents.and_then(|found| ServedDatabase::load(settings).compare(&found)) {
+    let served = ServedDatabase::load(settings).id;
+    if contents.zip(served).is_some_and(|(found, served)| found.is_empty_replacement_of(&served)) {
+        let finding = empty_replacement_finding(&own_user(settings).location, store.is_remote());
         return Err(finding.into());
     }
     let fail_over = fail_over::check(&store, &rights.role).await;

@@ -80,6 +80,7 @@ impl Assembly {
     /// Keeps the copy current, and writes the last changes once mdns has stopped.
     pub(super) fn keep_copy(&self, copy: &Arc<LocalCopy>) {
         let writer = Arc::new(Mutex::new(Writer::new(Arc::clone(copy), self.config.heartbeat_interval)));
+        *self.copy_writer.lock() = Some(Arc::clone(&writer));
         let host = self.config.node.host.clone();
         let state =
             (Arc::clone(&writer), Arc::clone(copy), self.health.clone(), Arc::clone(&self.setup), host);

@@ -9,6 +9,7 @@ mod api_guard;
 pub(crate) mod central;
 mod clock_watch;
 mod cluster_status;
+mod database_memory;
 mod database_probe;
 mod findings;
 mod first_pool;
@@ -49,6 +50,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
+use self::database_memory::{DatabaseMemory, WriterSlot};
 use self::database_probe::DatabaseProbe;
 use self::fitness::Fitness;
 use self::heartbeat::{CoordinatorName, Setup};
@@ -85,6 +87,7 @@ pub(super) struct Assembly {
     /// `None` outside a test.
     pub(super) controls: Option<Controls>,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
+    copy_writer: WriterSlot,
     /// Cancelled at the start of a drain.
     draining: CancellationToken,
     /// Cancelled once central is mounted, or immediately if central runs in another process.
@@ -155,6 +158,7 @@ impl Assembly {
             telemetry,
             controls,
             coordinator: Arc::default(),
+            copy_writer: WriterSlot::default(),
             draining: state.lifecycle.draining().clone(),
             central_reachable: CancellationToken::new(),
             state: Mutex::new(state),
@@ -256,12 +260,19 @@ impl Assembly {
     }
 
     /// Waits for the database, migrates or checks its schema, and starts the health probe.
-    async fn await_store(&self, store: Store, services: &[ServiceName]) -> Result<Store, StartError> {
+    async fn await_store(
+        &self,
+        store: Store,
+        memory: &DatabaseMemory,
+        services: &[ServiceName],
+    ) -> Result<Store, StartError> {
         let only_reads = !services.contains(&ServiceName::Central);
         let condition = self.health.condition(DATABASE);
-        let clock = self.clock_watch(store.clone(), !only_reads);
-        let mut probe = DatabaseProbe::new(&self.config, store.clone(), self.fitness.clone(), clock);
-        probe.admit(&condition).await?;
+        memory.await_contents(&condition).await?;
+        let mut clock = self.clock_watch(store.clone(), !only_reads);
+        // Before anything is signed.
+        clock.compare_at_start(&condition).await?;
+        let probe = DatabaseProbe { store: store.clone(), fitness: self.fitness.clone(), clock };
         let store = store.with_permissions(self.fitness.permissions());
         let migrate = self.config.database.migrate;
         retry_with_backoff(&condition, || async {

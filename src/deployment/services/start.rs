@@ -14,6 +14,7 @@ use super::Assembly;
 use super::agreement::Agreement;
 use super::host_agreement::HostWatch;
 use super::mdns::{Listening, NameServer};
+use crate::actors::lifecycle::Tier;
 use crate::deployment::startup_retry::retry_with_backoff;
 use crate::deployment::{ServiceName, StartError};
 use crate::http::Api;
@@ -110,7 +111,8 @@ impl Start {
         store: Store,
         name_server: Option<&NameServer>,
     ) -> Result<(), StartError> {
-        let database = self.assembly.listed_while(first.as_str(), self.admit_database(store)).await?;
+        let database =
+            self.assembly.listed_while(first.as_str(), self.admit_database(store, name_server)).await?;
         let pools = self.central.as_ref().map(|_| self.assembly.health.condition("pools"));
         let is_first_start = self.is_first_start(&database.store, pools.as_ref()).await?;
         // The default pool of a deployment without a pool file names the addresses that mdns has bound.
@@ -122,15 +124,29 @@ impl Start {
     }
 
     /// Waits until no guard has a reason against the database.
-    async fn admit_database(&self, store: Store) -> Result<Admitted, StartError> {
+    async fn admit_database(
+        &self,
+        store: Store,
+        name_server: Option<&NameServer>,
+    ) -> Result<Admitted, StartError> {
         let assembly = &self.assembly;
-        let has_central = self.central.is_some();
-        let store = assembly.await_store(store, &self.services).await?;
-        let agreement = assembly.await_same_database(&store, has_central, self.mdns.is_some()).await;
-        let Some(condition) = &self.central else { return Ok(Admitted { store, agreement, hosts: None }) };
-        let hosts = Box::pin(assembly.await_database_of_hosts(&store)).await?;
-        if !agreement.is_proven() {
-            assembly.await_no_original(&store, condition).await?;
+        let copy = name_server.and_then(|server| server.service.copy.clone());
+        let mut memory = assembly.database_memory(&store, copy);
+        let store = assembly.await_store(store, &memory, &self.services).await?;
+        let agreement =
+            assembly.await_same_database(&store, self.central.is_some(), self.mdns.is_some()).await;
+        let mut hosts = None;
+        if let Some(condition) = &self.central {
+            hosts = Box::pin(assembly.await_database_of_hosts(&store)).await?;
+            if !agreement.is_proven() {
+                assembly.await_no_original(&store, condition).await?;
+            }
+        }
+        if let Some(condition) = self.central.as_ref().or(self.mdns.as_ref()) {
+            Box::pin(memory.await_current(condition)).await;
+        }
+        if let Some(task) = memory.into_task() {
+            assembly.repeat(Tier::Ground, task);
         }
         Ok(Admitted { store, agreement, hosts })
     }

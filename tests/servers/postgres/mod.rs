@@ -13,6 +13,7 @@ mod lists;
 mod serve;
 mod singletons;
 mod sizes;
+mod slow;
 mod standby;
 mod state_folders;
 mod store;

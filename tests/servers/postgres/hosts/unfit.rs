@@ -97,12 +97,13 @@ async fn emptied_database_is_left_alone_until_the_operator_accepts_it() {
         assert!(host.ask("ns1.example.org.", RecordType::A).await.is_ok());
     }
 
-    assert!(hosts[1].run("db accept-empty").unwrap().contains("DNS can stop from now"));
+    assert!(hosts[1].run("db accept-empty").unwrap().contains("the hosts recover the zones"));
     processes.iter_mut().for_each(Part::until_ready);
     processes[2].stop();
     processes[2].start_again();
     processes[2].until_ready();
-    assert!(hosts[2].ask("ns1.example.org.", RecordType::A).await.is_err());
+    assert!(hosts[2].ask("ns1.example.org.", RecordType::A).await.is_ok());
+    assert!(hosts[2].run("db recover").unwrap().contains("example.org. was recovered"));
     assert_eq!(name_servers(), before);
     assert!(hosts[2].run("cluster join-file -").is_ok(), "the database must keep the pool");
 }

@@ -1,0 +1,165 @@
+//! Repairs a database that has gone back, from what one host remembers: its ledger first, and then its local copy.
+//!
+//! Each host whose mark the database lacks does this by itself, and uses the database only afterwards. So a host never
+//! serves less than it has served, whatever the others know.
+//!
+//! Invariant: every step may be interrupted and repeated, also by several hosts at once.
+
+pub(crate) mod commands;
+
+use std::time::Duration;
+
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recovery::Witness;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::recovery::{self, Gap};
+use ordain_store::repo::zone_states;
+use ordain_store::{Store, StoreError};
+use thiserror::Error;
+use tokio::time::{Instant, sleep};
+
+use super::ledger::{LedgerError, LedgerFile};
+use crate::actors::central::recovery::Recovery;
+use crate::actors::central::repair::restore;
+use crate::actors::mdns::local_copy::{CopyError, LocalCopy};
+
+const PAGE_SIZE: u32 = 1000;
+/// How long a process without a copy waits for one that has a copy.
+const MAX_WAIT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A copy that was last confirmed this long before the database's last change has not been kept current.
+const MAX_COPY_LAG: Duration = Duration::from_secs(300);
+/// After this time, people have begun to work with the recovered zones.
+const MAX_DELAY: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Error)]
+pub(super) enum RecoveryError {
+    #[error(transparent)]
+    Database(#[from] StoreError),
+    #[error("{0}")]
+    Ledger(#[from] LedgerError),
+    #[error("cannot read the local copy: {0}")]
+    Copy(#[from] CopyError),
+}
+
+/// What a process has of the time that the database has lost.
+pub(super) struct Memory<'a> {
+    pub(super) host: &'a str,
+    pub(super) deployment: &'a str,
+    /// The newest mark that it has read.
+    pub(super) mark: i64,
+    pub(super) ledger: &'a mut LedgerFile,
+    pub(super) copy: Option<&'a LocalCopy>,
+    /// Other processes may have a local copy.
+    pub(super) expects_copies: bool,
+}
+
+/// `store` must not be subject to the process's permissions.
+pub(super) async fn recover(store: &Store, clock: Clock, memory: Memory<'_>) -> Result<(), RecoveryError> {
+    let Memory { host, deployment, mark, ledger, copy, expects_copies } = memory;
+    let Some(gap) = restore::notice_lost(store, mark, clock.now()).await? else { return Ok(()) };
+    apply_ledger(store, clock, ledger, deployment).await?;
+    if gap.is_deliberate {
+        return Ok(());
+    }
+    let recovery = Recovery { store, clock, gap, host };
+    let has_read = match copy {
+        Some(copy) => match offer_all(&recovery, copy, deployment).await {
+            // Waiting repairs no file. The writer keeps it under another name.
+            Err(RecoveryError::Copy(CopyError::Invalid(reason))) => {
+                tracing::error!(reason, "the local copy is damaged, so this host recovers no more zones");
+                false
+            }
+            outcome => outcome?,
+        },
+        None => false,
+    };
+    if !has_read && expects_copies {
+        await_other_host(store, mark).await?;
+    }
+    recovery.publish().await?;
+    if has_read {
+        store.transact(|tx| Box::pin(recovery::finish(tx, &gap))).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn apply_ledger(
+    store: &Store,
+    clock: Clock,
+    ledger: &mut LedgerFile,
+    deployment: &str,
+) -> Result<(), LedgerError> {
+    let applied = ledger.apply(store, deployment, clock).await?;
+    for change in &applied.changes {
+        tracing::info!(change, "repeated a change that the database had lost");
+    }
+    for failure in &applied.failures {
+        tracing::error!(failure, "failed to repeat a change that the database has lost");
+    }
+    Ok(())
+}
+
+/// Returns false if the host has no copy.
+async fn offer_all(
+    recovery: &Recovery<'_>,
+    copy: &LocalCopy,
+    deployment: &str,
+) -> Result<bool, RecoveryError> {
+    if !copy.open_for(deployment).await? {
+        return Ok(false);
+    }
+    let Recovery { store, gap, host, .. } = recovery;
+    let confirmed_at = copy.confirmed_at();
+    let witness = witness(gap, confirmed_at, recovery.clock.now());
+    let mut after = None;
+    loop {
+        let page = store.read(|tx| Box::pin(zone_states::page(tx, after, PAGE_SIZE))).await?;
+        let last = page.get(PAGE_SIZE as usize - 1).map(|zone| zone.id);
+        let differences = copy.compare_range(after, last, page).await?;
+        for id in differences.other {
+            match copy.served(id).await {
+                Ok(Some(served)) if !served.is_catalog() => recovery.offer(&served, witness).await?,
+                Ok(_) => {}
+                Err(CopyError::Invalid(reason)) => {
+                    tracing::error!(zone_id = %id, reason, "a zone of the local copy is damaged, and is not recovered");
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        if let Some(known_until) = confirmed_at.filter(|_| witness == Witness::Current) {
+            for id in differences.absent {
+                store.transact(|tx| Box::pin(recovery::put_returned(tx, gap, host, id, known_until))).await?;
+            }
+        }
+        if last.is_none() {
+            return Ok(true);
+        }
+        after = last;
+    }
+}
+
+fn witness(gap: &Gap, confirmed_at: Option<Timestamp>, now: Timestamp) -> Witness {
+    if now.since(gap.noticed_at) > MAX_DELAY {
+        Witness::Late
+    } else if confirmed_at.is_some_and(|at| at.plus(MAX_COPY_LAG).micros() >= gap.kept_mark) {
+        Witness::Current
+    } else {
+        Witness::Stale
+    }
+}
+
+/// Keeps users from changing old records while a host with a copy is at work.
+async fn await_other_host(store: &Store, mark: i64) -> Result<(), StoreError> {
+    let deadline = Instant::now() + MAX_WAIT;
+    while store.read(|tx| Box::pin(recovery::gap_of(tx, mark))).await?.is_some_and(|gap| !gap.is_recovered) {
+        if Instant::now() >= deadline {
+            tracing::warn!(
+                "no host has recovered the zones from a local copy yet; using the database as it is"
+            );
+            break;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
