@@ -41,6 +41,7 @@ pub(super) struct ZoneRow {
     pub(super) propagated: u64,
     pub(super) is_gone: bool,
     claim: Option<(InstanceId, i64)>,
+    is_recovered: bool,
 }
 
 #[derive(Debug)]
@@ -64,7 +65,8 @@ impl CommitOracle {
     /// Reads all zones as `tx` is about to commit them.
     pub(super) async fn read_zones(tx: &mut dyn Tx) -> Result<BTreeMap<ZoneId, ZoneRow>, StoreError> {
         let sql = "SELECT z.id, z.name, z.serial, z.status, z.generation, z.published_generation, \
-                   z.propagated_generation, z.deleted, c.worker, c.expires_at \
+                   z.propagated_generation, z.deleted, c.worker, c.expires_at, \
+                   z.id IN (SELECT zone_id FROM recovered_zones WHERE outcome IN ('applied', 'renewed')) AS is_recovered \
                    FROM zones z LEFT JOIN zone_claims c ON c.zone_id = z.id ORDER BY z.id";
         let mut zones = BTreeMap::new();
         for mut row in tx.rows(sql, Vec::new()).await? {
@@ -78,6 +80,7 @@ impl CommitOracle {
                 propagated: row.number("propagated_generation")?,
                 is_gone: row.text("deleted")? != "0",
                 claim: row.id_opt("worker")?.zip(row.int_opt("expires_at")?),
+                is_recovered: row.bool("is_recovered")?,
             };
             zones.insert(id, seen);
         }
@@ -165,7 +168,12 @@ impl CommitOracle {
                 zone_claims.contains(&Value::from(worker)) && Timestamp::from_micros(until) > time
             });
             // Any central may sign a zone and publish it. The first to commit wins.
-            if !holds && ![super::signed_zone::ZONE, super::unfit::ZONE].contains(&name.as_str()) {
+            // A recovery publishes before the workers run, and claims nothing.
+            let is_by_recovery = now.is_recovered && zone_claims.is_empty();
+            if !holds
+                && !is_by_recovery
+                && ![super::signed_zone::ZONE, super::unfit::ZONE].contains(&name.as_str())
+            {
                 trace.violation("W1", format_args!("{by} published {name}, claimed by {:?}", now.claim));
             }
         }

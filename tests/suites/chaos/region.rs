@@ -67,7 +67,7 @@ pub(super) struct Region {
     /// A database without a schema.
     pub(super) empty: Arc<DatabaseServer>,
     /// Has the state folder of each node.
-    folder: TempDir,
+    pub(super) folder: TempDir,
     pub(super) foreign: Arc<ForeignZone>,
     pub(super) layout: Layout,
     pub(super) nodes: Vec<Node>,

@@ -101,12 +101,29 @@ async fn go_back(region: &Rc<Region>, lost: Duration, rng: &mut ScheduleRng) -> 
     if stops {
         region.end();
     }
+    // Without the hosts' memories, only the checks of the name servers are left.
+    if stops && rng.percent(60) {
+        region.trace.fault(format_args!("the hosts lose their memories of the database"));
+        lose_memories(region)?;
+    }
     region.primary.load(&backup)?;
     if is_snapshot && !is_off {
         recheck(&region.operator_store(), PoolId::DEFAULT).await?;
     }
     if stops {
         (0..region.nodes.len()).for_each(|at| region.start(at));
+    }
+    Ok(())
+}
+
+/// Takes from each stopped node what would let it repair the database.
+fn lose_memories(region: &Region) -> Result<(), Failure> {
+    for node in region.folder.path().read_dir()? {
+        let folder = node?.path();
+        for file in ["database.json", "ledger.db"] {
+            // A node without central and mdns has neither.
+            drop(std::fs::remove_file(folder.join(file)));
+        }
     }
     Ok(())
 }
