@@ -52,9 +52,10 @@ def as_postgres(site: Site, script: str, **variables: str) -> None:
     site.enter("db1", 'runuser -u postgres -- sh -ec "$SCRIPT"', SCRIPT=script, **variables)
 
 
-def exchange_databases(clients: Clients) -> None:
+def exchange_databases(clients: Clients, database: str) -> None:
+    restored = database.replace("/ordain?", "/ordain_restored?")
+    clients.site.run("ns1", pages.span(BACKUP, "ordain db restore"), ORDAIN_DRILL=restored)
     as_postgres(clients.site, clients.site.text(BACKUP, "Restore"))
-    on_each_host_in_turn(clients, pages.span(BACKUP, "systemctl restart"))
 
 
 def await_lost_zone(site: Site, zone: str) -> None:
@@ -67,7 +68,7 @@ def await_lost_zone(site: Site, zone: str) -> None:
         until(lambda host=host: check(host))
 
 
-def restore_once(clients: Clients, number: int) -> None:
+def restore_once(clients: Clients, database: str, number: int) -> None:
     """The dump lacks a zone and a record, and has a zone that is deleted afterwards."""
     site, new, deleted, late = clients.site, f"new{number}.test.", f"deleted{number}.test.", f"late{number}.{ZONE}"
     for zone in (deleted, new):
@@ -78,7 +79,7 @@ def restore_once(clients: Clients, number: int) -> None:
     clients.command("ns1", f"record set {ZONE} {late} A {ADDRESS} --wait")
     clients.command("ns1", f"zone delete {deleted} --yes --wait")
     as_postgres(site, site.text(BACKUP, "Test a dump"))
-    exchange_databases(clients)
+    exchange_databases(clients, database)
     await_lost_zone(site, new)
     site.follow("ns2", BACKUP, "Restore", 2)
     until(lambda: require_served(THREE, "A", [f"www.{new}", f"www.{deleted}"], ADDRESS))
@@ -90,10 +91,7 @@ def undo_restore(clients: Clients, database: str, number: int) -> None:
     site, heading = clients.site, "Undo a restore of PostgreSQL"
     old = servers.sql(site, "db1", "SELECT max(datname::text) FROM pg_database WHERE datname LIKE 'ordain_old%'")
     as_postgres(site, site.text(BACKUP_REFERENCE, heading), OLD=old)
-    pool = clients.get("ns1", clients.paths[ZONE])["pool_id"]
-    recheck = pages.span(BACKUP_REFERENCE, "ordain pool recheck").replace("ID", pool)
-    site.run("ns1", recheck, ORDAIN__DATABASE__URL=database.replace("/ordain?", "/ordain_restored?"))
-    exchange_databases(clients)
+    exchange_databases(clients, database)
     until(lambda: require_served(THREE, "A", [f"late{number}.{ZONE}", f"www.new{number}.test."], ADDRESS))
     until(lambda: require_served(THREE, "A", [f"www.deleted{number}.test."]))
     guide.await_ok(site)
@@ -115,8 +113,8 @@ def restore(site: Site) -> None:
     guide.set_up(site, database)
     clients = Clients(site)
     with querying(clients):
-        restore_once(clients, 1)
-        restore_once(clients, 2)
+        restore_once(clients, database, 1)
+        restore_once(clients, database, 2)
         undo_restore(clients, database, 2)
     require_changes_resolved(clients)
 
