@@ -1,6 +1,6 @@
 # An image with Ordain, Designate's command names and the stand-in for uwsgi; see docs/containers.md.
 ARG BASE_IMAGE=docker.io/library/debian:bookworm-slim
-ARG RUST_IMAGE=docker.io/library/rust:1.92-bookworm
+ARG RUST_IMAGE=docker.io/library/rust:1.100-bookworm
 # The stage that has the binary: `build` compiles it, `prebuilt` takes the file `ordain` from the build context.
 ARG BINARY=build
 

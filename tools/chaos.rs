@@ -17,6 +17,7 @@
 mod seeds;
 #[path = "../tests/suites"]
 #[allow(dead_code, reason = "each program uses only a part of the suites")]
+#[expect(clippy::indexing_slicing, reason = "node indices are generated, and JSON indexing does not panic")]
 mod suites {
     pub(crate) mod chaos;
 }

@@ -32,7 +32,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       # The tests install Debian 12's packages.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests make mounts and namespaces, and wait until killed servers are reaped.
       options: --privileged --init
     timeout-minutes: 300
@@ -46,7 +46,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # Without micromamba, the steps with RabbitMQ 4, OpenTofu and the oldest Rust would be skipped.
+      # Without micromamba, the steps with RabbitMQ 4 and OpenTofu would be skipped.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

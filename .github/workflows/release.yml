@@ -15,7 +15,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       # Debian 12, so that the binary needs no newer glibc.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Buildah and the tests make mounts and namespaces.
       options: --privileged
     timeout-minutes: 300

@@ -19,7 +19,7 @@ jobs:
           - {name: other-tests, command: ORDAIN_TEST_LINTS=0 scripts/test --rest}
     runs-on: ubuntu-latest
     # The tests install Debian 12's packages.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4

@@ -18,7 +18,7 @@ use ordain_domain::zone::recordset::Recordset;
 use ordain_runtime::clock::Clock;
 use ordain_store::StoreError;
 use ordain_store::repo::{recordsets, versions, zones};
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 

@@ -49,7 +49,7 @@ impl Table {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
         let load = load.split(' ').next().unwrap_or_default();
-        let date = jiff::Zoned::now().date();
+        let date = jiff::ZonedDateTime::now().date();
         println!("\nMeasured on {date}, {cores} cores, load {load} at the end.\n");
         if !self.rows.is_empty() {
             println!("| What | Figure |\n|---|---|");

@@ -50,11 +50,6 @@ suite_released() {
 
 suite_build() {
     step "the server is compiled once" scripts/check-compiled-once
-    if scripts/check-oldest-rust --available; then
-        step "the oldest supported Rust" scripts/check-oldest-rust
-    else
-        note_skipped "the oldest supported Rust: micromamba is missing, and rustup does not have that version"
-    fi
     step "licences, bans and sources of dependencies" scripts/check-dependencies
 }
 

@@ -219,7 +219,7 @@ impl Update {
                 suggest("ordain pool remove-server {}", &[&name])
             );
         }
-        let recorded = Some(file.as_path()).filter(|_| !ignores_files);
+        let recorded = (!ignores_files).then_some(file.as_path());
         let changes = apply_specs(config, recorded, &specs, self.dry_run, self.delete).await?;
         for change in &changes {
             super::print_stdout(before.describe(change, self.dry_run))?;

@@ -31,7 +31,6 @@ pub struct EphemeralServer {
 
 impl EphemeralServer {
     /// Starts the services, and waits until they are ready. Must be called inside an actix system.
-    #[must_use]
     #[inline(never)] // See `Deployment::launch_boxed`.
     pub fn start(
         settings: Settings,

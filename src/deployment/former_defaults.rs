@@ -74,7 +74,6 @@ pub(super) fn of_configuration(settings: &Settings, services: Option<&[ServiceNa
 ///
 /// # Errors
 /// If the start would stop.
-#[must_use]
 #[inline(never)] // See `Deployment::launch_boxed`.
 pub fn check_database<'a>(
     settings: &'a Settings,
@@ -115,7 +114,6 @@ pub enum Checked {
 ///
 /// # Errors
 /// If a zone would go offline after the migration, or the database fails.
-#[must_use]
 #[inline(never)] // See `Deployment::launch_boxed`.
 pub fn check_before_migration<'a>(
     settings: &'a Settings,

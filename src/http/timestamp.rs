@@ -15,7 +15,7 @@ pub(super) struct ApiTime(pub(super) Timestamp);
 impl ApiTime {
     /// Parses a time in a request. It is in UTC unless it has an offset.
     pub(super) fn parse(text: &str) -> Option<Timestamp> {
-        let utc = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok();
+        let utc = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok();
         let at = text.parse::<jiff::Timestamp>().ok().or_else(|| utc().map(|time| time.timestamp()));
         at.map(|at| Timestamp::from_micros(at.as_microsecond()))
     }

@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use ordain_domain::service::problems::fault_kinds;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt as _, SeedableRng};
 
 use super::Transport;
 use super::address::{Address, Endpoint};

@@ -2,7 +2,7 @@
 
 use ordain::testing::{ApiClient, Failure, RecordType, Spec, Wire, World, run};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::support::changes::{delete, upsert};

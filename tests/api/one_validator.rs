@@ -7,7 +7,7 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::zone::update::Operation;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::support::changes::{delete, upsert};
@@ -120,7 +120,7 @@ fn same_writes_get_the_same_verdicts(seed: u64) {
             let before = zones[0].content().await;
             let has =
                 |kind: &str| before.iter().any(|line| line.starts_with(&format!("\"{label}@\" \"{kind}\"")));
-            let record = Some(text).filter(|_| !has(kind) || rng.random_bool(0.3));
+            let record = (!has(kind) || rng.random_bool(0.3)).then_some(text);
             let step = format!("seed {seed}: {label}@ {kind} {record:?} in {before:#?}");
             let verdict = zones[0].write(Path::Call, label, kind, record).await;
             accepted += usize::from(verdict);

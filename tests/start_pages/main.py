@@ -55,7 +55,7 @@ def check_coverage() -> None:
 
 
 def check_rust_version() -> None:
-    """These files must name the Rust of Cargo.toml, which is the one that scripts/check-oldest-rust tries."""
+    """These files must name the Rust of Cargo.toml."""
 
     def named_in(name: str) -> set[str]:
         return set(re.findall(r'(?:Rust\s+|rust:|rust-version = ")(\d+(?:\.\d+)+)', (ROOT / name).read_text("utf-8")))

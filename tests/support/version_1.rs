@@ -25,7 +25,7 @@ pub(crate) fn issue(folder: &Path, name: &str, subject: &str, issuer: &str) {
     openssl(&format!("req {version} -newkey rsa:2048 -nodes -days 2 -subj /CN={subject} {signer} {files}"));
     let file = folder.join(format!("{name}.pem"));
     let made = Certificate::from_der(&CertificateDer::from_pem_file(&file).unwrap()).unwrap();
-    assert_eq!(made.tbs_certificate.version, Version::V1);
+    assert_eq!(made.tbs_certificate().version(), Version::V1);
     // A server under another user reads it.
     std::fs::set_permissions(file, std::fs::Permissions::from_mode(0o644)).unwrap();
 }

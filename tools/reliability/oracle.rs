@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use rand::Rng;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 
 /// Names of a zone that are in use at a time.

@@ -3,9 +3,11 @@
 //! Invariants: it uses the OS-seeded thread-local RNG unless a simulation has seeded the thread. It is never used for
 //! keys or nonces.
 
+use std::convert::Infallible;
+
 use rand::distr::{Distribution, StandardUniform};
 use rand::rngs::ThreadRng;
-use rand::{Rng as _, RngCore};
+use rand::{Rng, RngExt as _, TryRng};
 
 /// A short-lived handle to this thread's RNG.
 #[derive(Debug)]
@@ -36,28 +38,29 @@ where
     here().random()
 }
 
-impl RngCore for RngHandle {
-    fn next_u32(&mut self) -> u32 {
-        match &mut self.0 {
-            Source::Thread(rng) => rng.next_u32(),
-            #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(RngCore::next_u32),
-        }
+impl TryRng for RngHandle {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok(self.with(|rng| rng.next_u32()))
     }
 
-    fn next_u64(&mut self) -> u64 {
-        match &mut self.0 {
-            Source::Thread(rng) => rng.next_u64(),
-            #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(RngCore::next_u64),
-        }
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(self.with(|rng| rng.next_u64()))
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+        self.with(|rng| rng.fill_bytes(bytes));
+        Ok(())
+    }
+}
+
+impl RngHandle {
+    fn with<T>(&mut self, draw: impl FnOnce(&mut dyn Rng) -> T) -> T {
         match &mut self.0 {
-            Source::Thread(rng) => rng.fill_bytes(bytes),
+            Source::Thread(rng) => draw(rng),
             #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(|rng| rng.fill_bytes(bytes)),
+            Source::Seeded => seeded::with(|rng| draw(rng)),
         }
     }
 }

@@ -48,7 +48,7 @@ impl Proxies {
         };
         let proxy = |name: &'static str| {
             let parsed =
-                Matcher::builder().all(value(name)?).build().intercept(&Uri::from_static("http://any"));
+                Matcher::builder().all(value(name)?).build_lossy().intercept(&Uri::from_static("http://any"));
             Some(Variable { name, proxy: parsed.filter(|proxy| proxy.uri().scheme_str() == Some("http")) })
         };
         Self {
@@ -78,7 +78,7 @@ impl Proxies {
             .map(|entry| entry.strip_suffix(&port).unwrap_or(entry))
             .collect();
         entries.contains(&"*")
-            || Matcher::builder().all("any").no(entries.join(",")).build().intercept(url).is_none()
+            || Matcher::builder().all("any").no(entries.join(",")).build_lossy().intercept(url).is_none()
     }
 }
 

@@ -48,7 +48,7 @@ use ordain_runtime::clock::Clock;
 use ordain_runtime::sync::backoff::Backoff;
 use ordain_runtime::telemetry::metrics::Samples;
 use ordain_runtime::telemetry::operation;
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 

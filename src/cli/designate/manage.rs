@@ -232,7 +232,7 @@ async fn update(config: &Settings, file: &Path, delete: bool, dry_run: bool) -> 
         text += "The following changes will occur:\n*********************************\n";
         // Tools read the ids of all pools from these lines, so unchanged ones are listed too.
         let default = config.central.default_pool_id;
-        let mut unused = Some(default).filter(|_| known.iter().all(|pool| pool.id != default));
+        let mut unused = known.iter().all(|pool| pool.id != default).then_some(default);
         for PoolSpec { id, name, .. } in &specs {
             let (verb, id) = match known.iter().find(|pool| Some(pool.id) == *id || pool.name == *name) {
                 Some(pool) => ("Update", Some(pool.id)),

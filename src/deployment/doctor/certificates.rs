@@ -115,7 +115,7 @@ fn dates(
 fn read(file: &Path) -> Result<Vec<Validity>, String> {
     let validity = |der: &[u8]| {
         let certificate = x509_cert::Certificate::from_der(der).map_err(|error| error.to_string())?;
-        let validity = certificate.tbs_certificate.validity;
+        let validity = certificate.tbs_certificate().validity();
         Ok((validity.not_before.to_unix_duration(), validity.not_after.to_unix_duration()))
     };
     tls::certificates(file).map_err(|error| error.to_string())?.iter().map(|der| validity(der)).collect()

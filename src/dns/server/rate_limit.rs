@@ -58,8 +58,8 @@ impl RateLimiter {
         let Some(counter) = self.counters.get(at as usize) else { return Verdict::Send };
         let start = u64::from(second) << 32;
         let next = |old: u64| if old >> 32 == start >> 32 { old + 1 } else { start + 1 };
-        let old = counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |old| Some(next(old)));
-        let count = next(old.unwrap_or(start)) - start;
+        let old = counter.update(Ordering::Relaxed, Ordering::Relaxed, next);
+        let count = next(old) - start;
         let excess = count.saturating_sub(self.config.responses_per_second.into());
         if excess == 0 {
             return Verdict::Send;

@@ -90,5 +90,5 @@ impl fmt::Debug for Mac {
 
 #[expect(clippy::expect_used, reason = "HMAC takes keys of every length")]
 fn keyed<M: hmac::Mac + hmac::digest::KeyInit>(secret: &[u8]) -> M {
-    <M as hmac::Mac>::new_from_slice(secret).expect("HMAC takes keys of every length")
+    M::new_from_slice(secret).expect("HMAC takes keys of every length")
 }

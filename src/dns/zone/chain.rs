@@ -241,7 +241,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use ordain_domain::dns::name::Name;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
 
     use super::*;
 

@@ -84,7 +84,7 @@ fn signatures_made_under_a_wrong_clock_are_replaced() {
             assert!(from < 0 && until > 7 * DAY, "after {days} days: valid from {from} until {until} s");
             assert_eq!(shown["error"], Value::Null);
             let stated: jiff::civil::DateTime = shown["signatures_expire_at"].as_str().unwrap().parse()?;
-            let stated = stated.to_zoned(jiff::tz::TimeZone::UTC)?.timestamp().as_second();
+            let stated = stated.to_zoned_datetime(jiff::tz::TimeZone::UTC)?.timestamp().as_second();
             assert!(stated <= world.clock().now().seconds() + until, "{shown}");
             Ok(())
         });

@@ -6,7 +6,7 @@ use ordain::testing::{Failure, FakeServer, ServerBehaviour, World, run};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::serial::Serial;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::caches::{Delegation, Served};

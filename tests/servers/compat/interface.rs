@@ -18,7 +18,11 @@ fn released_migrations_are_unchanged() {
     for line in lists.iter().flat_map(|list| list.lines()) {
         let (checksum, path) = line.split_once("  ").unwrap();
         let content = std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
-        assert_eq!(format!("{:x}", Sha256::digest(content)), checksum, "{path} was edited: add a migration");
+        assert_eq!(
+            data_encoding::HEXLOWER.encode(&Sha256::digest(content)),
+            checksum,
+            "{path} was edited: add a migration"
+        );
     }
 }
 

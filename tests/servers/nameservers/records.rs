@@ -23,7 +23,7 @@ use ordain_domain::dns::zonefile;
 use ordain_domain::ids::{PoolId, ZoneId};
 use ordain_domain::zone::generation::Generation;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::support::bind::Bind;
 use crate::support::wait::LIMIT;

@@ -33,10 +33,6 @@
 //! unbiased `select!`; `--twice` finds violations. Database statements never interleave here, so races between
 //! transactions are tested in `tests/servers/postgres`. Adding a fault (`faults.rs`) or a mutant (`mutants.rs`) changes
 //! what each seed does.
-#![expect(
-    clippy::indexing_slicing,
-    reason = "node indices are generated here, and JSON indexing does not panic"
-)]
 
 mod aliases;
 mod catalog_consumer;

@@ -1,5 +1,4 @@
 //! Conformance tests for calls (guarantees 1 and 2) and context propagation.
-#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 

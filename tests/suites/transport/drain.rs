@@ -1,5 +1,4 @@
 //! Conformance tests for draining and closing an instance.
-#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Conformance tests for ordering, overload and retries (guarantees 5 to 7), panics and actor restarts.
-#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 

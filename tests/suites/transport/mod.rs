@@ -88,7 +88,6 @@ pub(crate) struct Mounted {
     pub(crate) serving: Serving,
 }
 
-#[expect(clippy::expect_used, reason = "a test cannot continue without its probe")]
 impl Bench {
     /// Returns a client for the probe service.
     #[must_use]

@@ -4,6 +4,7 @@
 
 use std::net::{SocketAddr, ToSocketAddrs as _, UdpSocket};
 
+use data_encoding::HEXLOWER;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -89,7 +90,7 @@ fn secret_of_broker(m: &Mapper) -> String {
     let urls = m.tree.pointer("/transport/amqp/urls").and_then(Value::as_array).into_iter().flatten();
     let passwords =
         urls.filter_map(|url| Some(BrokerUrl::parse(url.as_str()?)?.uri().authority.userinfo.password));
-    format!("{:x}", Sha256::digest(format!("ordain raft secret {}", passwords.min().unwrap_or_default())))
+    HEXLOWER.encode(&Sha256::digest(format!("ordain raft secret {}", passwords.min().unwrap_or_default())))
 }
 
 /// Finds the peer that this host can bind, preferring the one named like `[DEFAULT] host`. The error is the number of

@@ -77,8 +77,7 @@ pub fn parse_host(text: &str, field: &str) -> Result<Name, HostnameError> {
         return Err(HostnameError::HostNotAbsolute { text: text.into() });
     }
     let fits = text.chars().count() <= MAX_PATTERN_LEN && is_fqdn(text.strip_prefix("*.").unwrap_or(text));
-    Some(text)
-        .filter(|_| fits)
+    fits.then_some(text)
         .and_then(|text| Name::parse(text).ok())
         .ok_or_else(|| HostnameError::HostInvalid { text: text.into() })
 }

@@ -51,7 +51,7 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 pub(super) fn read_time(private: &str, name: &str) -> Result<Option<Timestamp>, String> {
     let read = |value| {
         let time = jiff::civil::DateTime::strptime("%Y%m%d%H%M%S", value)
-            .and_then(|time| time.to_zoned(TimeZone::UTC));
+            .and_then(|time| time.to_zoned_datetime(TimeZone::UTC));
         let time =
             time.map_err(|_| format!("the line {name} of its private file is not a time as YYYYMMDDHHMMSS"))?;
         Ok(Timestamp::from_micros(time.timestamp().as_microsecond()))

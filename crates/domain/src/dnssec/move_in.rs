@@ -91,7 +91,7 @@ impl Choices {
             }
             keys.notes.iter().rev().for_each(|note| report.warnings.add_first(note));
         }
-        Some(start).filter(|_| report.errors.total() == 0)
+        (report.errors.total() == 0).then_some(start)
     }
 
     /// For a zone without keys.

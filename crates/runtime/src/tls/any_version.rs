@@ -21,8 +21,9 @@ use super::provider;
 
 /// The public key of a version 1 certificate, or `None` for anything else.
 fn version_1_key(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'static>> {
-    let content = Certificate::from_der(certificate).ok()?.tbs_certificate;
-    let key = (content.version == Version::V1).then_some(content.subject_public_key_info)?;
+    let certificate = Certificate::from_der(certificate).ok()?;
+    let content = certificate.tbs_certificate();
+    let key = (content.version() == Version::V1).then_some(content.subject_public_key_info())?;
     key.to_der().ok().map(Into::into)
 }
 

@@ -14,6 +14,10 @@ use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion, WantsVerifier,
 };
 
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but deny.toml says why it is the one provider"
+)]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -11,7 +11,7 @@ use ordain_domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, T
 use ordain_domain::zone::ZoneKind;
 use ordain_store::StoreError;
 use ordain_store::repo::ownership::transfer_requests;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::inherited::record_offer;
 use crate::actors::central::api::transfers::{

@@ -15,7 +15,7 @@ use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain_store::Tx;
 use ordain_store::repo::admin::quotas;
 use ordain_store::repo::{pools, zones};
-use rand::Rng;
+use rand::RngExt as _;
 
 use super::admission::{Limits, Privileges};
 use super::creation::{Created, NewZone};

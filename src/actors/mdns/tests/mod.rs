@@ -397,7 +397,7 @@ async fn invalid_record_is_skipped() {
 /// For any order of changes, publishes and wake-ups, applying the journal gives the same zone as a full read.
 #[tokio::test(start_paused = true)]
 async fn journal_and_full_reads_agree() {
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
     for seed in 0..10_u64 {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);
         let fx = Fixture::new().await;

@@ -87,7 +87,7 @@ impl Sweep {
 
     async fn remove(&self, zone: Zone) -> Result<(), String> {
         let (target, ctx) = (Arc::clone(&self.target), Arc::clone(&self.core.ctx));
-        let serial = Some(zone.serial).filter(|_| !has_own_serials(&self.pool.pool));
+        let serial = (!has_own_serials(&self.pool.pool)).then_some(zone.serial);
         let action = PushAction::Remove { hard: zone.hard_delete, was_served: false };
         let spec = ZoneSpec { id: zone.id, name: zone.name };
         let removal = push(target, (spec, serial), zone.pool_id, action, ctx, true, Arc::default());

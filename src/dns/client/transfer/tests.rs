@@ -299,7 +299,7 @@ async fn slow_master_hits_total_timeout() {
     let first = framed(&[of(&[SOA, NS])]);
     let dripping = async move {
         theirs.write_all(&first).await.unwrap();
-        for n in 0.. {
+        for n in 0..=u32::MAX {
             tokio::time::sleep(Duration::from_secs(9)).await;
             let host = format!("h{n} 60 A 192.0.2.1");
             if theirs.write_all(&framed(&[of(&[&host])])).await.is_err() {

@@ -2,7 +2,7 @@
 
 use hickory_proto::rr::RecordType;
 use ordain::testing::Failure;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::Model;

@@ -23,7 +23,7 @@ use ordain::testing::{Failure, run};
 use ordain_domain::zone::recordset::Recordset;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use self::apex::Apex;
 use self::operations::{OPERATIONS, Operation};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ordain::testing::Failure;
 use ordain_store::{Mode, backup_sqlite};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rusqlite::{Connection, MAIN_DB};
 use serde_json::{Value, json};

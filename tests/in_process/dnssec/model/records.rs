@@ -6,7 +6,7 @@ use ordain_domain::dns::ttl::Ttl;
 use ordain_domain::dns::zonefile::read_stored;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::update::Operation;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 

@@ -12,7 +12,7 @@ use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::ProjectId;
 use ordain_domain::zone::changeset::{Item, Step, Subject};
 use ordain_domain::zone::recordset::Recordset;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
@@ -54,7 +54,7 @@ impl Model {
 
         let (count, mut items, mut is_covered) =
             (rng.random_range(1..=2), Vec::new(), rule_zone.id == zone.id);
-        for (at, (label, kind)) in (0_u32..).zip(WRITES.choose_multiple(rng, count)) {
+        for (at, (label, kind)) in (0_u32..).zip(WRITES.sample(rng, count)) {
             is_covered &= labels.contains(label) && types.contains(kind);
             let name = Name::parse(&format!("{label}.{}", zone.name))?;
             let exists = before.iter().any(|set| set.name == name && set.kind.to_string() == *kind);

@@ -2,7 +2,7 @@
 
 use ordain::testing::Failure;
 use ordain_domain::zone::recordset::Recordset;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 

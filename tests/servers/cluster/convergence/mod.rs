@@ -16,7 +16,7 @@ use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::Instant;
 
 use fleet::Fleet;

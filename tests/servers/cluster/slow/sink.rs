@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -113,7 +113,7 @@ async fn bind_has_exactly_the_right_records_after_sinks_are_killed() {
 
     let (mut events, expected) = history(&mut rng);
     events.push(instance_created("intruder", "www", &["10.9.9.9"]));
-    let duplicates: Vec<Value> = events.choose_multiple(&mut rng, DUPLICATES).cloned().collect();
+    let duplicates: Vec<Value> = events.sample(&mut rng, DUPLICATES).cloned().collect();
     events.extend(duplicates);
     events.shuffle(&mut rng);
     for event in &mut events {

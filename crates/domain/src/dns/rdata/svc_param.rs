@@ -192,7 +192,7 @@ impl fmt::Display for SvcKey {
 /// Converts a comma-separated list with escapes to character strings (RFC 9460 appendix A.1).
 fn split_list(octets: &[u8]) -> Result<Vec<u8>, Flaw> {
     let (mut out, mut item) = (Vec::new(), Vec::new());
-    let mut rest = octets.iter().chain([b','].iter()).peekable();
+    let mut rest = octets.iter().chain(b",".iter()).peekable();
     while let Some(octet) = rest.next() {
         match octet {
             b'\\' if rest.peek().is_some_and(|next| matches!(next, b',' | b'\\')) => item.extend(rest.next()),

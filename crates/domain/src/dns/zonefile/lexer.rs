@@ -110,7 +110,7 @@ impl<'a> Lexer<'a> {
         if self.depth > 0 {
             return Err(ZoneFileError { line: entry.line, problem: Problem::Parenthesis });
         }
-        Ok(Some(entry).filter(|_| !fields.is_empty()))
+        Ok((!fields.is_empty()).then_some(entry))
     }
 
     /// Reads only the field at [`Entry::first`]. Many records may inherit their owner from one long entry.

@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use subtle::ConstantTimeEq as _;
 use thiserror::Error;
 
@@ -161,8 +161,8 @@ impl fmt::Debug for Key {
 }
 
 #[expect(clippy::expect_used, reason = "HMAC takes keys of every length")]
-fn mac<M: Mac + hmac::digest::KeyInit>(secret: &[u8], data: &[u8]) -> Vec<u8> {
-    let mut mac = <M as Mac>::new_from_slice(secret).expect("HMAC takes keys of every length");
+fn mac<M: Mac + KeyInit>(secret: &[u8], data: &[u8]) -> Vec<u8> {
+    let mut mac = M::new_from_slice(secret).expect("HMAC takes keys of every length");
     mac.update(data);
     mac.finalize().into_bytes().to_vec()
 }

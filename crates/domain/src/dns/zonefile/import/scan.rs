@@ -123,7 +123,7 @@ pub(super) fn check(
     report.warnings.merge(outcome.report.warnings);
     report.errors.merge(outcome.report.errors);
     // A record with an error is missing from the index, so whatever points to it would get a false warning.
-    let mistakes = Some(mistakes).filter(|_| report.errors.total() == 0).unwrap_or_default();
+    let mistakes = if report.errors.total() == 0 { mistakes } else { Default::default() };
     scan.finish(&mut report);
     // After what was dropped or changed, which must not be pushed out of the list.
     report.warnings.append(mistakes);
