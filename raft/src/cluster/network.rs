@@ -128,6 +128,7 @@ pub(crate) struct PeerClient {
 type RpcError<E> = RPCError<NodeId, Peer, E>;
 
 impl PeerClient {
+    #[expect(clippy::result_large_err, reason = "openraft's network trait returns this error unboxed")]
     async fn send<T, E: std::error::Error + 'static>(
         &self,
         request: Request,

@@ -13,7 +13,7 @@ use coordinator::{
     last_token,
     testing::{LIMIT, Machines},
 };
-use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::time::{Instant, sleep, timeout};
 
 const HELD: LockName = LockName::literal("held");

@@ -3,7 +3,7 @@
 //! Invariant: the secret is never sent, printed or logged.
 use std::{fmt, sync::Arc};
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 
 /// Minimum secret length in bytes.

@@ -141,6 +141,10 @@ fn read(files: &TlsFiles) -> Result<(ClientConfig, ServerConfig), TlsError> {
     let chain = certificates(&files.certificate)?;
     let key = PrivateKeyDer::from_pem_file(&files.key).map_err(|error| unusable(&files.key, &error))?;
 
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange, but it is the provider of the whole program"
+    )]
     let provider = Arc::new(ring::default_provider());
     let client = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()

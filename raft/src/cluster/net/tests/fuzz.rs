@@ -3,7 +3,7 @@
 //! `COORDINATOR_FUZZ_SEED` (default 1) sets the seed and `COORDINATOR_FUZZ_SECONDS` (default 3) the duration. See also
 //! `scripts/fuzz --port`.
 use bytes::{Bytes, BytesMut};
-use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use super::*;
 use crate::{

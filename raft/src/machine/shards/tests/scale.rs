@@ -3,7 +3,7 @@
 //! A failure prints its seed. `COORDINATOR_SEED=N` runs only that seed.
 use std::{collections::BTreeSet, time::Duration};
 
-use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::SliceRandom as _};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::SliceRandom as _};
 use tokio::time::Instant;
 use uuid::Uuid;
 
