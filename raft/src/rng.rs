@@ -1,7 +1,9 @@
 //! Randomness for ids, timeouts and nonces.
 //!
 //! Invariant: it comes from the thread RNG, unless a simulation has seeded this thread.
-use rand08::{RngCore, rngs::ThreadRng};
+use std::convert::Infallible;
+
+use rand::{Rng as _, TryRng, rngs::ThreadRng};
 use uuid::Uuid;
 
 /// Short-lived handle to the current thread's RNG.
@@ -23,7 +25,7 @@ impl Chance {
         if seeded::is_set() {
             return Self(Source::Seeded);
         }
-        Self(Source::Thread(rand08::thread_rng()))
+        Self(Source::Thread(rand::rng()))
     }
 }
 
@@ -48,34 +50,31 @@ pub(crate) fn fraction() -> f64 {
     f64::from(Chance::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
 }
 
-impl RngCore for Chance {
-    fn next_u32(&mut self) -> u32 {
+impl TryRng for Chance {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
         match &mut self.0 {
-            Source::Thread(rng) => rng.next_u32(),
+            Source::Thread(rng) => rng.try_next_u32(),
             #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(RngCore::next_u32),
+            Source::Seeded => seeded::with(TryRng::try_next_u32),
         }
     }
 
-    fn next_u64(&mut self) -> u64 {
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
         match &mut self.0 {
-            Source::Thread(rng) => rng.next_u64(),
+            Source::Thread(rng) => rng.try_next_u64(),
             #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(RngCore::next_u64),
+            Source::Seeded => seeded::with(TryRng::try_next_u64),
         }
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         match &mut self.0 {
-            Source::Thread(rng) => rng.fill_bytes(bytes),
+            Source::Thread(rng) => rng.try_fill_bytes(bytes),
             #[cfg(feature = "testing")]
-            Source::Seeded => seeded::with(|rng| rng.fill_bytes(bytes)),
+            Source::Seeded => seeded::with(|rng| rng.try_fill_bytes(bytes)),
         }
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand08::Error> {
-        self.fill_bytes(bytes);
-        Ok(())
     }
 }
 
@@ -84,7 +83,7 @@ impl RngCore for Chance {
 pub(crate) mod seeded {
     use std::cell::RefCell;
 
-    use rand08::{SeedableRng as _, rngs::StdRng};
+    use rand::{SeedableRng as _, rngs::StdRng};
 
     thread_local! {
         static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };

@@ -5,36 +5,37 @@
 //! - A command's index counts commands, not entries, so tokens do not depend on batching.
 //! - A received snapshot is written to disk before it is installed.
 use std::{
-    io::{self, Cursor},
+    io,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
 };
 
+use futures::{Stream, TryStreamExt as _};
 use openraft::{
-    EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot, StorageError, StorageIOError,
-    StoredMembership, storage::RaftStateMachine,
+    EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot,
+    storage::{EntryResponder, RaftStateMachine},
 };
 
 use super::feed::Feed;
 use super::storage::log::Log;
-use super::storage::snapshot::{self, Meta, SnapshotFile, Stored};
+use super::storage::snapshot::{self, SnapshotFile, Stored};
 use super::storage::wal::{JournalError, LogEntry};
-use super::types::{BatchReply, LogId, NodeId, Peer, TypeConfig};
+use super::types::{BatchReply, EngineMeta, EngineSnapshot, LogId, StoredMembership, TypeConfig};
 use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
 use crate::{ClockRate, Index, Ledger};
 
 /// Applies committed entries.
 #[derive(Debug)]
-pub(crate) struct Machine {
+pub struct Machine {
     ledger: Ledger,
     file: SnapshotFile,
     applied: Option<LogId>,
     /// Publishes the index of `applied` to waiters.
     entries: IndexWaiters,
-    membership: StoredMembership<NodeId, Peer>,
+    membership: StoredMembership,
     /// Commands applied since the last snapshot.
     since: Arc<AtomicUsize>,
     feed: Feed,
@@ -100,29 +101,11 @@ impl Machine {
     pub(crate) fn since_snapshot(&self) -> Arc<AtomicUsize> {
         self.since.clone()
     }
-}
 
-fn failed(error: &io::Error) -> StorageError<NodeId> {
-    StorageIOError::write_snapshot(None, error).into()
-}
-
-impl RaftStateMachine<TypeConfig> for Machine {
-    type SnapshotBuilder = Builder;
-
-    async fn applied_state(
-        &mut self,
-    ) -> Result<(Option<LogId>, StoredMembership<NodeId, Peer>), StorageError<NodeId>> {
-        Ok((self.applied, self.membership.clone()))
-    }
-
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<BatchReply>, StorageError<NodeId>>
-    where
-        I: IntoIterator<Item = LogEntry> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        let entries = Vec::from_iter(entries);
+    /// Applies the entries once they are durable, and returns one answer for each.
+    pub(crate) async fn apply_entries(&mut self, entries: Vec<LogEntry>) -> io::Result<Vec<BatchReply>> {
         if let (Some(log), Some(last)) = (&self.log, entries.last()) {
-            log.reached(last.log_id.index).await.map_err(|error| StorageIOError::write_logs(&error))?;
+            log.reached(last.log_id.index).await?;
         }
         let mut answers = Vec::with_capacity(entries.len());
         for entry in entries {
@@ -130,8 +113,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             // test suite, which has no log, applies entries with gaps.
             let follows = |last: LogId| entry.log_id.index == last.index + 1;
             if self.log.is_some() && !self.applied.is_none_or(follows) {
-                let gap = io::Error::other("preceding log entries are missing");
-                return Err(StorageIOError::apply(entry.log_id, &gap).into());
+                return Err(io::Error::other(format!("the log entries before {} are missing", entry.log_id)));
             }
             self.applied = Some(entry.log_id);
             answers.push(match entry.payload {
@@ -152,32 +134,42 @@ impl RaftStateMachine<TypeConfig> for Machine {
         self.notify_applied();
         Ok(answers)
     }
+}
+
+impl RaftStateMachine<TypeConfig> for Machine {
+    type SnapshotData = Vec<u8>;
+    type SnapshotBuilder = Builder;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        Ok((self.applied, self.membership.clone()))
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
+    {
+        let (entries, responders): (Vec<_>, Vec<_>) = entries.try_collect().await?;
+        for (answer, responder) in self.apply_entries(entries).await?.into_iter().zip(responders) {
+            if let Some(responder) = responder {
+                responder.send(answer);
+            }
+        }
+        Ok(())
+    }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         self.since.store(0, Ordering::Relaxed);
         Builder {
             file: self.file.clone(),
             state: self.ledger.look(State::clone),
-            meta: Meta {
-                last_log_id: self.applied,
-                last_membership: self.membership.clone(),
-                snapshot_id: self.applied.map_or_else(String::new, |last| last.to_string()),
-            },
+            meta: EngineMeta { last_log_id: self.applied, last_membership: self.membership.clone() },
         }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError<NodeId>> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &Meta,
-        snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), StorageError<NodeId>> {
-        let stored = Stored { meta: meta.clone(), data: snapshot.into_inner() };
-        let state = snapshot::from_bytes(&stored.data).map_err(|error| failed(&error))?;
-        self.file.save(&stored).await.map_err(|error| failed(&error))?;
+    async fn install_snapshot(&mut self, meta: &EngineMeta, data: Vec<u8>) -> io::Result<()> {
+        let stored = Stored { meta: meta.clone().into(), data };
+        let state = snapshot::from_bytes(&stored.data)?;
+        self.file.save(&stored).await?;
         let applied = state.applied();
         self.ledger.install(state);
         self.feed.begin(applied);
@@ -186,27 +178,28 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<TypeConfig>>, StorageError<NodeId>> {
-        let stored = self.file.load().await.map_err(|error| failed(&error))?;
-        Ok(stored.map(|Stored { meta, data }| Snapshot { meta, snapshot: Box::new(Cursor::new(data)) }))
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<EngineSnapshot>> {
+        let stored = self.file.load().await?;
+        Ok(stored.map(|Stored { meta, data }| Snapshot { meta: meta.into(), snapshot: data }))
     }
 }
 
 /// Writes a snapshot while entries continue to be applied.
 #[derive(Debug)]
-pub(crate) struct Builder {
+pub struct Builder {
     file: SnapshotFile,
     state: State,
-    meta: Meta,
+    meta: EngineMeta,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError<NodeId>> {
+    type SnapshotData = Vec<u8>;
+
+    async fn build_snapshot(&mut self) -> io::Result<EngineSnapshot> {
         let state = std::mem::take(&mut self.state);
-        let data = snapshot::to_bytes(state).map_err(|error| failed(&error))?;
-        let stored = Stored { meta: self.meta.clone(), data };
-        self.file.save(&stored).await.map_err(|error| failed(&error))?;
-        let Stored { meta, data } = stored;
-        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(data)) })
+        let data = snapshot::to_bytes(state)?;
+        let stored = Stored { meta: self.meta.clone().into(), data };
+        self.file.save(&stored).await?;
+        Ok(Snapshot { meta: self.meta.clone(), snapshot: stored.data })
     }
 }

@@ -14,17 +14,17 @@ use futures::{
     future::join_all,
     stream::{FuturesOrdered, FuturesUnordered},
 };
-use openraft::{ServerState, Snapshot, raft::VoteRequest};
+use openraft::{ServerState, async_runtime::WatchReceiver as _, raft};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admin::execute::failed;
 use super::admin::operation::OperateError;
+use super::messages::VoteRequest;
 use super::network::CallError;
 use super::node::Node;
 use super::node_state::Metrics;
 use super::peer::{LinkError, Request, Response};
-use super::storage::snapshot::Meta;
-use super::types::{NodeId, Peer, Vote};
+use super::types::{LeaderId, LogId, NodeId, Peer, Vote};
 use crate::spawn::spawn_boxed;
 
 /// Timeout for the successor to replicate the last entries.
@@ -97,7 +97,7 @@ impl Node {
     /// The other voters, by descending match index.
     fn other_voters(&self) -> Result<Vec<(NodeId, Peer)>, OperateError> {
         let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         let replication =
             metrics.replication.as_ref().ok_or_else(|| failed("this node is not the leader"))?;
         let membership = metrics.membership_config.membership();
@@ -144,19 +144,19 @@ impl Node {
     /// Triggers an election and returns this node's durable vote, or `None` if it did not become a candidate.
     async fn become_candidate(&self) -> Option<Vote> {
         let before = self.node_state.now().vote;
-        if let Err(error) = self.raft.trigger().elect().await {
+        if let Err(error) = self.raft.trigger().elect(false).await {
             tracing::warn!(%error, "failed to trigger election");
             return None;
         }
         let cast = self.node_state.wait_for(|now| now.vote != before || now.state == ServerState::Leader);
         let vote = timeout(STEP_TIMEOUT, cast).await.ok()??.vote;
-        (!vote.is_committed() && vote.leader_id().voted_for() == Some(self.id)).then_some(vote)
+        (!vote.is_committed() && vote.leader_id.node_id == self.id).then_some(vote)
     }
 
     /// Ends the leader lease in favour of a candidate, during a transfer or failover.
     pub(super) async fn yield_to(&self, from: Option<NodeId>, vote: Vote) -> Response {
         let (voters, _) = self.members();
-        let candidate = vote.leader_id().voted_for();
+        let candidate = Some(vote.leader_id.node_id);
         if vote.is_committed()
             || from.is_none()
             || candidate != from
@@ -165,18 +165,24 @@ impl Node {
             let reason = "the vote names no candidate".to_owned();
             return Response::Refused(super::peer::Refusal::Unavailable { reason });
         }
-        // An empty snapshot carries the vote past the lease check. It is older than the local state, so it is not
-        // installed. Nor does it grant the vote: that still takes a vote request, which compares logs.
-        let empty = Snapshot { meta: Meta::default(), snapshot: Box::default() };
-        match self.raft.install_full_snapshot(vote, empty).await {
-            Ok(_) => {
-                if let Some(node) = self.this.upgrade() {
-                    spawn_boxed(node.campaign_as_fallback(vote));
-                }
-                Response::Done
+        // openraft adopts a vote within the lease only if the request names the vote that it holds. The log of this
+        // request passes every comparison, so its answer must stay here: the candidate still needs a vote request of
+        // its own, which compares the real logs.
+        let last_log_id = Some(LogId::new(LeaderId { term: u64::MAX, node_id: NodeId::MAX }, 0));
+        let mut held = self.node_state.now().vote;
+        loop {
+            let request = raft::VoteRequest { vote, last_log_id, leadership_transfer_from: Some(held) };
+            match self.raft.vote(request).await {
+                // The metrics were behind.
+                Ok(answer) if held < answer.vote && answer.vote < vote => held = answer.vote,
+                Ok(_) => break,
+                Err(error) => return Response::Unknown(error.to_string()),
             }
-            Err(error) => Response::Unknown(error.to_string()),
         }
+        if let Some(node) = self.this.upgrade() {
+            spawn_boxed(node.campaign_as_fallback(vote));
+        }
+        Response::Done
     }
 
     /// Campaigns if the candidate this node yielded to does not win, for example because its log is behind.
@@ -245,7 +251,7 @@ impl Node {
         let requests = others.filter_map(|id| {
             let peer = membership.get_node(&id)?;
             // This vote is always rejected, but the response carries the peer's last log id.
-            let request = Request::Vote(VoteRequest::new(Vote::default(), None));
+            let request = Request::Vote(VoteRequest::new(Vote::new(0, 0), None));
             Some(async move {
                 match self.rpc_client.send(Some(id), peer, request, self.timing.heartbeat).await {
                     Ok(Response::Vote(Ok(answer))) => (answer.last_log_id, id) > own,

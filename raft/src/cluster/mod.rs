@@ -9,6 +9,7 @@
 //! | `campaign` | Leadership transfer, and an immediate election when the leader's socket closes and its port refuses connections. |
 //! | `bootstrap`, `admin` | Cluster creation and operator commands. |
 //! | `versions`, `version_upgrade` | The negotiation of format versions for rolling upgrades. |
+//! | `messages`, `network`, `chunks` | Raft's messages, whose layout does not follow openraft's; snapshots travel in chunks. |
 //! | `net` | One multiplexed connection per peer. Raft traffic never waits behind client requests. |
 //! | `remote`, `feed` | Clients without a log, and their watch events: group changes, contended locks and expired sessions. |
 //!
@@ -22,18 +23,20 @@
 //!   entry, so an older build reports the problem and damages nothing. Clients can always use the first snapshot
 //!   format.
 //!
-//! openraft 0.9 has these limits:
-//! - It refuses to elect anyone within the leader's lease. `campaign` ends the lease with an empty snapshot
-//!   message, which grants no vote.
-//! - It has no pre-vote, so a node returning from a partition can unseat the leader once.
-//! - It keeps one request in flight per follower, so disk latency bounds throughput.
+//! Frame format 1 cannot carry these features of openraft, so they are not used:
+//! - Its leadership transfer. Voters refuse to elect anyone within the leader's lease, so `campaign` ends the lease
+//!   with a message of its own, which grants no vote.
+//! - Pre-vote, so a node returning from a partition can unseat the leader once.
+//! - Ordered streams of entries. One request with entries is in flight per follower, so disk latency bounds throughput.
 pub mod admin;
 mod apply;
 mod batch;
 mod bootstrap;
 mod campaign;
+mod chunks;
 mod commands;
 mod feed;
+pub mod messages;
 pub mod net;
 mod network;
 mod node;

@@ -4,24 +4,24 @@
 //! - All clients of a peer share the link's connection to it.
 //! - Every failure is reported as unreachable, so that openraft backs off before retrying.
 //! - Entries are sent and accepted only if contiguous. Entries that need a follower's acknowledgement are not delayed.
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
+use futures::future::{Either, select};
 use openraft::{
-    EntryPayload, RaftNetwork, RaftNetworkFactory,
-    error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable},
+    EntryPayload, RaftNetworkFactory, RaftNetworkV2,
+    errors::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-        VoteRequest, VoteResponse,
-    },
+    raft::{self, AppendResult, SnapshotResponse},
 };
-
 use tokio::time::{sleep, timeout};
 
+use super::messages::{
+    AppendEntriesRequest, InstallSnapshotRequest, RaftError, SnapshotMeta, VoteRequest, VoteResponse,
+};
 use super::peer::{Call, Link, LinkError, Refusal, Request, Response};
 use super::storage::log::Log;
 use super::storage::wal::LogEntry;
-use super::types::{NodeId, Peer, TypeConfig};
+use super::types::{EngineSnapshot, NodeId, Peer, TypeConfig, Vote};
 use crate::backoff::Backoff;
 
 /// Backoff after a peer was unreachable.
@@ -35,6 +35,11 @@ const WRITE_STALL_TIMEOUT: Duration = Duration::from_millis(500);
 const FOLLOWER_THROTTLE: Duration = Duration::from_millis(10);
 /// Minimum commands per request for that delay. Below it, a client on the follower may be waiting to see them.
 const MIN_THROTTLED_COMMANDS: usize = 16;
+
+/// Bytes of a snapshot per request, unless openraft asks for another size.
+const CHUNK_SIZE: usize = 3 << 20;
+/// Retries of one chunk before openraft starts the transfer again.
+const CHUNK_RETRIES: u32 = 4;
 
 /// Sends RPCs on behalf of this node.
 #[derive(Debug, Clone)]
@@ -90,14 +95,14 @@ impl RpcClient {
 ///
 /// openraft reads entries some time after choosing the range, so a purge in between can remove the first ones. A
 /// follower that accepted the rest would have a permanent gap.
-pub(super) fn is_contiguous(rpc: &AppendEntriesRequest<TypeConfig>) -> bool {
+pub(super) fn is_contiguous(rpc: &AppendEntriesRequest) -> bool {
     let first = rpc.prev_log_id.map_or(0, |prev| prev.index.saturating_add(1));
     (first..).zip(&rpc.entries).all(|(index, entry)| entry.log_id.index == index)
 }
 
 /// Index of the last entry, if it is from the current leader and the request has many commands. A follower that is
 /// still catching up on earlier terms must not be throttled.
-fn last_of_large_request(rpc: &AppendEntriesRequest<TypeConfig>) -> Option<u64> {
+fn last_of_large_request(rpc: &AppendEntriesRequest) -> Option<u64> {
     let commands = |entry: &LogEntry| match &entry.payload {
         EntryPayload::Normal(batch) => batch.entries().len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
@@ -125,37 +130,71 @@ pub(crate) struct PeerClient {
     rpc_client: RpcClient,
 }
 
-type RpcError<E> = RPCError<NodeId, Peer, E>;
-
 impl PeerClient {
-    #[expect(clippy::result_large_err, reason = "openraft's network trait returns this error unboxed")]
-    async fn send<T, E: std::error::Error + 'static>(
+    async fn send<T>(
         &self,
         request: Request,
         limit: Duration,
-        pick: impl FnOnce(Response) -> Option<Result<T, E>>,
-    ) -> Result<T, RpcError<E>> {
-        let answer = match self.rpc_client.send(Some(self.target), &self.peer, request, limit).await {
-            Ok(response) => pick(response).ok_or(CallError::Mismatch),
-            Err(error) => Err(error),
-        };
-        match answer {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(error)) => Err(RemoteError::new(self.target, error).into()),
-            Err(error) => {
-                tracing::debug!(peer = %self.peer, %error, "Raft RPC to peer failed");
-                Err(Unreachable::new(&error).into())
+        pick: impl FnOnce(Response) -> Option<Result<T, RaftError>>,
+    ) -> Result<T, Unreachable<TypeConfig>> {
+        let answer = self.rpc_client.send(Some(self.target), &self.peer, request, limit).await;
+        let answer = answer.and_then(|response| pick(response).ok_or(CallError::Mismatch));
+        answer.map_err(|error| self.failed(&error))?.map_err(|error| self.failed(&error))
+    }
+
+    fn failed(&self, error: &(impl std::error::Error + 'static)) -> Unreachable<TypeConfig> {
+        tracing::debug!(peer = %self.peer, %error, "Raft RPC to peer failed");
+        Unreachable::new(error)
+    }
+
+    /// Sends a snapshot in chunks. Returns the peer's vote after the last one, or as soon as it outranks `vote`.
+    async fn send_snapshot(
+        &self,
+        vote: Vote,
+        snapshot: EngineSnapshot,
+        option: &RPCOption,
+    ) -> Result<Vote, Unreachable<TypeConfig>> {
+        let (meta, size) =
+            (SnapshotMeta::from(snapshot.meta), option.snapshot_chunk_size().unwrap_or(CHUNK_SIZE));
+        let (mut rest, mut offset) = (snapshot.snapshot.as_slice(), 0);
+        loop {
+            let (data, later) = rest.split_at(size.min(rest.len()));
+            let done = later.is_empty();
+            let chunk =
+                InstallSnapshotRequest { vote, meta: meta.clone(), offset, data: data.to_vec(), done };
+            let theirs = self.send_chunk(chunk, option.hard_ttl()).await?;
+            if done || theirs > vote {
+                return Ok(theirs);
             }
+            (rest, offset) = (later, offset + data.len() as u64);
         }
     }
-}
 
-impl PeerClient {
+    /// Sends one chunk, again if it gets no answer, and returns the peer's vote.
+    async fn send_chunk(
+        &self,
+        chunk: InstallSnapshotRequest,
+        limit: Duration,
+    ) -> Result<Vote, Unreachable<TypeConfig>> {
+        let mut attempt = 0;
+        loop {
+            let request = Request::Snapshot(chunk.clone());
+            match self.rpc_client.send(Some(self.target), &self.peer, request, limit).await {
+                Ok(Response::Snapshot(Ok(answer))) => return Ok(answer.vote),
+                Ok(Response::Snapshot(Err(error))) => return Err(self.failed(&error)),
+                Ok(_) => return Err(self.failed(&CallError::Mismatch)),
+                Err(error) if attempt == CHUNK_RETRIES => return Err(self.failed(&error)),
+                Err(_) => sleep(BACKOFF.delay(attempt)).await,
+            }
+            attempt += 1;
+        }
+    }
+
     /// Withholds the commit index until it is durable here, so that no follower applies an entry the leader could lose.
     /// A leader that cannot write sends nothing, which triggers an election.
     async fn withhold_undurable_commit(
         &self,
-        rpc: &mut AppendEntriesRequest<TypeConfig>,
+        rpc: &mut AppendEntriesRequest,
         limit: Duration,
     ) -> Result<(), CallError> {
         let log = &self.rpc_client.log;
@@ -174,12 +213,14 @@ impl PeerClient {
     }
 }
 
-impl RaftNetwork<TypeConfig> for PeerClient {
+impl RaftNetworkV2<TypeConfig> for PeerClient {
+    type SnapshotData = Vec<u8>;
+
     async fn append_entries(
         &mut self,
-        mut rpc: AppendEntriesRequest<TypeConfig>,
+        mut rpc: AppendEntriesRequest,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<NodeId>, RpcError<RaftError<NodeId>>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         if !is_contiguous(&rpc) {
             return Err(Unreachable::new(&CallError::Purged).into());
         }
@@ -190,6 +231,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         self.withhold_undurable_commit(&mut rpc, option.hard_ttl())
             .await
             .map_err(|error| Unreachable::new(&error))?;
+        let (prev, last) = (rpc.prev_log_id, rpc.last_log_id());
         let throttle_index = last_of_large_request(&rpc);
         let answer = self.send(Request::Append(rpc), option.hard_ttl(), |response| match response {
             Response::Append(answer) => Some(answer),
@@ -201,34 +243,36 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         {
             sleep(FOLLOWER_THROTTLE).await;
         }
-        answer
+        Ok(answer?.result(prev, last).ok_or_else(|| self.failed(&CallError::Mismatch))?)
     }
 
-    async fn install_snapshot(
+    async fn full_snapshot(
         &mut self,
-        rpc: InstallSnapshotRequest<TypeConfig>,
+        vote: Vote,
+        snapshot: EngineSnapshot,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
-    ) -> Result<InstallSnapshotResponse<NodeId>, RpcError<RaftError<NodeId, InstallSnapshotError>>> {
-        self.send(Request::Snapshot(rpc), option.hard_ttl(), |response| match response {
-            Response::Snapshot(answer) => Some(answer),
-            _ => None,
-        })
-        .await
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        match select(pin!(cancel), pin!(self.send_snapshot(vote, snapshot, &option))).await {
+            Either::Left((closed, _)) => Err(closed.into()),
+            Either::Right((sent, _)) => Ok(SnapshotResponse::new(sent?)),
+        }
     }
 
     async fn vote(
         &mut self,
-        rpc: VoteRequest<NodeId>,
+        rpc: raft::VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<NodeId>, RpcError<RaftError<NodeId>>> {
-        self.send(Request::Vote(rpc), option.hard_ttl(), |response| match response {
+    ) -> Result<VoteResponse, RPCError<TypeConfig>> {
+        let request = Request::Vote(VoteRequest::new(rpc.vote, rpc.last_log_id));
+        let answer = self.send(request, option.hard_ttl(), |response| match response {
             Response::Vote(answer) => Some(answer),
             _ => None,
-        })
-        .await
+        });
+        Ok(answer.await?)
     }
 
-    fn backoff(&self) -> openraft::network::Backoff {
-        openraft::network::Backoff::new((0..=u32::MAX).map(|attempt| BACKOFF.delay(attempt)))
+    fn backoff(&self) -> Option<openraft::network::Backoff> {
+        Some(openraft::network::Backoff::new((0..=u32::MAX).map(|attempt| BACKOFF.delay(attempt))))
     }
 }

@@ -7,7 +7,7 @@
 use std::{
     io,
     sync::{
-        Arc, OnceLock, Weak,
+        Arc, Mutex, OnceLock, Weak,
         atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -15,7 +15,10 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
-use openraft::{Raft, ServerState};
+use openraft::{
+    Instant as _, Raft, ReadPolicy, ServerState, async_runtime::WatchReceiver as _,
+    storage::RaftLogStorage as _,
+};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -25,6 +28,7 @@ use super::admin::members;
 use super::apply::Machine;
 use super::batch::{self, Batcher};
 use super::bootstrap::record::BootstrapFile;
+use super::chunks::Chunks;
 use super::feed::Feed;
 use super::network::{Network, RpcClient};
 use super::node_state::NodeState;
@@ -83,6 +87,8 @@ pub struct Node {
     pub(super) membership_lock: tokio::sync::Mutex<()>,
     /// Held while checking whether the leader has exited.
     pub(super) failover_lock: tokio::sync::Mutex<()>,
+    /// The snapshot that the leader is sending.
+    pub(super) chunks: Mutex<Chunks>,
     pub(crate) feed: Feed,
     /// Index of the last applied log entry.
     entries: IndexWaiters,
@@ -126,11 +132,16 @@ impl Node {
         let config = Arc::new(timing.config().map_err(failed)?);
         let file = SnapshotFile::new(disk.clone());
         let bootstrap_file = BootstrapFile::open(disk.clone())?;
-        let log = Log::open(&disk, random_node_id())?.with_snapshot(&file);
+        let mut log = Log::open(&disk, random_node_id())?.with_snapshot(&file);
         let machine = Machine::open(file, timing.pace)?.with_log(&log);
         let summary = log.summary();
         if summary.purged > machine.applied() {
             return Err(OpenError::Gap);
+        }
+        // Power was lost after the leader's snapshot was written, and before the entries that it replaces were removed.
+        // openraft takes a log with such entries for corrupt.
+        if let Some(applied) = machine.applied().filter(|applied| summary.last < Some(*applied)) {
+            log.purge(applied).await.map_err(failed)?;
         }
         let (id, ledger, since) = (log.node(), machine.ledger().clone(), machine.since_snapshot());
         // Only the leader runs session timers.
@@ -159,6 +170,7 @@ impl Node {
             upgrade_lock: tokio::sync::Mutex::default(),
             membership_lock: tokio::sync::Mutex::default(),
             failover_lock: tokio::sync::Mutex::default(),
+            chunks: Mutex::default(),
             feed,
             entries,
             batcher,
@@ -195,7 +207,7 @@ impl Node {
     #[must_use]
     pub fn leader(&self) -> Option<(NodeId, Peer)> {
         // Once openraft has stopped, its metrics are stale.
-        if self.raft.metrics().borrow().running_state.is_err() {
+        if self.raft.metrics().borrow_watched().running_state.is_err() {
             return None;
         }
         let metrics = self.node_state.now();
@@ -245,11 +257,18 @@ impl Node {
         if self.leaving.load(Ordering::Relaxed) {
             return Err("leadership is being handed over".to_owned());
         }
-        let since_quorum_ack = self.raft.data_metrics().borrow().millis_since_quorum_ack;
-        if since_quorum_ack.is_some_and(|millis| Duration::from_millis(millis) > self.timing.lease()) {
+        if self.quorum_silence().is_some_and(|silence| silence > self.timing.lease()) {
             return Err("no quorum answers".to_owned());
         }
         Ok(())
+    }
+
+    /// On the leader, the time since a quorum last answered.
+    pub(super) fn quorum_silence(&self) -> Option<Duration> {
+        let acknowledged = self.raft.data_metrics().borrow_watched().last_quorum_acked?;
+        // A sole voter is its own quorum. It gets no answers that would refresh the metrics.
+        let is_alone = self.node_state.now().membership_config.voter_ids().eq([self.id]);
+        Some(if is_alone { Duration::ZERO } else { acknowledged.elapsed() })
     }
 
     /// Commits `commands` in one batch.
@@ -272,10 +291,9 @@ impl Node {
 
     /// Waits until a quorum has confirmed leadership and all earlier commits are applied.
     async fn confirm(&self) -> Result<(), String> {
-        let (committed, _) = self.raft.get_read_log_id().await.map_err(|error| error.to_string())?;
-        if let Some(last) = committed {
-            self.entries.reached(Index(last.index)).await;
-        }
+        let confirmed = self.raft.get_read_log_id(ReadPolicy::ReadIndex).await;
+        let (committed, _) = confirmed.map_err(|error| error.to_string())?;
+        self.entries.reached(Index(committed.index())).await;
         Ok(())
     }
 

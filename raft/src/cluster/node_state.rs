@@ -3,13 +3,14 @@
 //! Invariant: waiters are woken in FIFO order, which keeps simulations deterministic.
 use std::sync::Arc;
 
-use openraft::metrics::RaftServerMetrics;
-use tokio::sync::{Notify, watch};
+use openraft::{async_runtime::WatchReceiver as _, metrics::RaftServerMetrics};
+use tokio::sync::Notify;
 
-use super::types::{NodeId, Peer, Raft};
+use super::runtime::watch;
+use super::types::{Raft, TypeConfig};
 
 /// The current leader, vote and membership.
-pub(super) type Metrics = RaftServerMetrics<NodeId, Peer>;
+pub(super) type Metrics = RaftServerMetrics<TypeConfig>;
 
 /// Shared handle to openraft's server metrics.
 #[derive(Debug, Clone)]
@@ -24,7 +25,7 @@ impl NodeState {
     }
 
     pub(super) fn now(&self) -> Metrics {
-        self.metrics.borrow().clone()
+        self.metrics.borrow_watched().clone()
     }
 
     /// Resolves once the metrics satisfy `predicate`. Returns `None` if openraft stops first.
@@ -36,7 +37,7 @@ impl NodeState {
             if predicate(&now) {
                 return Some(now);
             }
-            if self.metrics.has_changed().is_err() {
+            if self.metrics.is_closed() {
                 return None;
             }
             changed.await;

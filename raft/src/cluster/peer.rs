@@ -9,17 +9,14 @@
 use std::{fmt, time::Duration};
 
 use async_trait::async_trait;
-use openraft::{
-    error::{InstallSnapshotError, RaftError},
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-        VoteRequest, VoteResponse,
-    },
-};
 use serde::{Deserialize, Serialize};
 
 use super::admin::operation::{OperateError, Operation, OperationOutcome};
-use super::types::{Batch, BatchReply, ClusterId, NodeId, Peer, TypeConfig, Vote};
+use super::messages::{
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotError, InstallSnapshotRequest,
+    InstallSnapshotResponse, RaftError, VoteRequest, VoteResponse,
+};
+use super::types::{Batch, BatchReply, ClusterId, NodeId, Peer, Vote};
 use super::versions::{FormatVersions, Incompatible};
 use crate::{
     Index, LockName, LockStatus, WatchEvent,
@@ -42,11 +39,11 @@ pub struct Call {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Request {
     /// Raft AppendEntries, also used as heartbeat. Returns [`Response::Append`].
-    Append(AppendEntriesRequest<TypeConfig>),
+    Append(AppendEntriesRequest),
     /// Raft RequestVote. Returns [`Response::Vote`].
-    Vote(VoteRequest<NodeId>),
+    Vote(VoteRequest),
     /// One chunk of a Raft InstallSnapshot. Returns [`Response::Snapshot`].
-    Snapshot(InstallSnapshotRequest<TypeConfig>),
+    Snapshot(InstallSnapshotRequest),
     /// Commits commands. Leader only. Returns [`Response::Decided`].
     Submit(Batch),
     /// Fetches the applied index, confirmed by a quorum. Leader only. Returns [`Response::Index`].
@@ -121,11 +118,11 @@ impl Request {
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
     /// To [`Request::Append`].
-    Append(Result<AppendEntriesResponse<NodeId>, RaftError<NodeId>>),
+    Append(Result<AppendEntriesResponse, RaftError>),
     /// To [`Request::Vote`].
-    Vote(Result<VoteResponse<NodeId>, RaftError<NodeId>>),
+    Vote(Result<VoteResponse, RaftError>),
     /// To [`Request::Snapshot`].
-    Snapshot(Result<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>>),
+    Snapshot(Result<InstallSnapshotResponse, RaftError<InstallSnapshotError>>),
     /// To [`Request::Submit`].
     Decided(BatchReply),
     /// To [`Request::ReadIndex`].

@@ -3,7 +3,7 @@
 //! Invariant: a batch is retried only if no earlier attempt can commit after the retry.
 use std::time::Duration;
 
-use openraft::error::{ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::batch::{Commit, unavailable, unknown};
@@ -80,9 +80,9 @@ impl Node {
             Ok(Ok(written)) => Attempt::Done(written.data),
             // The entry was rejected, or superseded by a new leader. In the second case it may still commit, but only
             // before the retry: both are in one log, and the caller sees only the later reply.
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-                Attempt::Retry("not the leader".to_owned())
-            }
+            Ok(Err(RaftError::APIError(
+                ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+            ))) => Attempt::Retry("not the leader".to_owned()),
             Ok(Err(error)) => Attempt::Failed(unknown(error.to_string())),
             Err(_) => Attempt::Failed(unknown("not committed in time")),
         }

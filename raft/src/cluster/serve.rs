@@ -3,9 +3,11 @@
 //! Invariants: a request for another cluster or node is rejected first. Only nodes of this cluster may append or vote.
 
 use async_trait::async_trait;
+use openraft::raft::VoteRequest;
 use tokio::time::timeout;
 
 use super::{
+    messages::AppendEntriesResponse,
     network::is_contiguous,
     node::Node,
     peer::{Call, Refusal, Request, Response, Serve},
@@ -56,11 +58,16 @@ impl Serve for Node {
                 let reason = "the log has a gap before the entries sent".to_owned();
                 Response::Refused(Refusal::Unavailable { reason })
             }
-            (Request::Append(rpc), None) => Response::Append(self.raft.append_entries(rpc).await),
-            (Request::Vote(rpc), None) => Response::Vote(Box::pin(self.raft.vote(rpc)).await),
-            (Request::Snapshot(rpc), None) => {
-                Response::Snapshot(Box::pin(self.raft.install_snapshot(rpc)).await)
+            (Request::Append(rpc), None) => {
+                let last = rpc.last_log_id();
+                let result = self.raft.append_entries(rpc).await.map_err(Into::into);
+                Response::Append(result.map(|result| AppendEntriesResponse::of(&result, last)))
             }
+            (Request::Vote(rpc), None) => {
+                let rpc = VoteRequest::new(rpc.vote, rpc.last_log_id);
+                Response::Vote(Box::pin(self.raft.vote(rpc)).await.map_err(Into::into))
+            }
+            (Request::Snapshot(rpc), None) => Response::Snapshot(Box::pin(self.receive_chunk(rpc)).await),
             (Request::Submit(batch), None) => self.handle_submit(call.from, batch).await,
             (Request::ReadIndex, None) => {
                 self.read_index().await.map_or_else(Response::Refused, Response::Index)

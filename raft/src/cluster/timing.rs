@@ -57,6 +57,8 @@ impl Timing {
             // The node triggers snapshots by command count; openraft can only count entries.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: self.keep,
+            // The frames have no message for it.
+            enable_pre_vote: Some(false),
             ..Config::default()
         };
         config.validate().map_err(io::Error::other)

@@ -2,12 +2,13 @@
 //!
 //! Invariants: cloning a [`Batch`] shares its commands. These types are stored and sent as bincode, so adding a field
 //! requires a new [`SCHEMA`].
-use std::{fmt, io::Cursor, sync::Arc};
+use std::{fmt, sync::Arc};
 
-use openraft::{OptionalSend, RaftTypeConfig, impls::OneshotResponder};
+use openraft::{OptionalSend, RaftTypeConfig, impls};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
+use super::apply::Machine;
 use super::runtime::Runtime;
 use crate::{
     Index,
@@ -19,12 +20,22 @@ pub const SCHEMA: u16 = 1;
 
 /// Id of a node. Generated at random when its disk is first used, and never reused.
 pub type NodeId = u64;
+/// A term and the node that leads or wants to lead in it.
+pub type LeaderId = impls::leader_id_adv::LeaderId<u64, NodeId>;
 /// openraft's log id with our node ids.
-pub type LogId = openraft::LogId<NodeId>;
+pub type LogId = openraft::LogId<LeaderId>;
 /// openraft's vote with our node ids.
-pub type Vote = openraft::Vote<NodeId>;
+pub type Vote = openraft::Vote<LeaderId>;
+/// The voters and learners.
+pub type Membership = openraft::Membership<NodeId, Peer>;
+/// A membership and the entry that holds it.
+pub type StoredMembership = openraft::StoredMembership<LeaderId, Membership>;
 /// Handle to the openraft instance.
-pub type Raft = openraft::Raft<TypeConfig>;
+pub type Raft = openraft::Raft<TypeConfig, Machine>;
+/// openraft's description of a snapshot.
+pub(crate) type EngineMeta = openraft::SnapshotMeta<LeaderId, Membership>;
+/// An encoded state with its description.
+pub(crate) type EngineSnapshot = openraft::Snapshot<LeaderId, Membership, Vec<u8>>;
 
 /// Id of a cluster, generated at random during bootstrap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,10 +71,17 @@ impl RaftTypeConfig for TypeConfig {
     type R = BatchReply;
     type NodeId = NodeId;
     type Node = Peer;
-    type Entry = openraft::Entry<Self>;
-    type SnapshotData = Cursor<Vec<u8>>;
+    type Term = u64;
+    type LeaderId = LeaderId;
+    type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<NodeId, Peer>;
+    type Payload = openraft::EntryPayload<Batch, Membership>;
+    type Entry = openraft::Entry<LeaderId, Self::Payload>;
+    type Responder<T: OptionalSend + 'static> = impls::ProgressResponder<Self, T>;
+    type Batch<T: OptionalSend + 'static> = impls::InlineBatch<T>;
     type AsyncRuntime = Runtime;
-    type Responder = OneshotResponder<Self>;
+    type ErrorSource = impls::BoxedErrorSource;
 }
 
 /// Commands that commit as one log entry and are applied in order.
@@ -93,6 +111,12 @@ impl FromIterator<Entry> for Batch {
 impl fmt::Debug for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.0.iter().map(|entry| entry.command.name())).finish()
+    }
+}
+
+impl fmt::Display for Batch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
     }
 }
 

@@ -21,14 +21,14 @@ use coordinator::{
     Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, SessionId, WatchEvent,
     cluster::{
         ClusterId, FormatVersions, Identity, OperateError, OperationOutcome, Peer, Refusal, Request,
-        types::{BatchReply, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
+        messages::{
+            AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+            SnapshotMeta, VoteRequest, VoteResponse,
+        },
+        types::{BatchReply, LeaderId, LogId, Membership, SCHEMA as FRAMES, StoredMembership, Vote},
     },
     command::{self, ActiveVersions, Command, Entry, Opening, Reply},
     machine::{self, Snapshot, State, apply},
-};
-use openraft::{
-    Membership, SnapshotMeta, StoredMembership,
-    raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotResponse, VoteResponse},
 };
 use serde::{Serialize, de::DeserializeOwned};
 use uuid::Uuid;
@@ -83,9 +83,9 @@ fn types() -> Lines {
     // The Raft engine's storage error type is recursive, so `Response` is left out. `formats.rs` checks its encoded
     // bytes instead.
     let answers = Types::default()
-        .with::<AppendEntriesResponse<NodeId>>()
-        .with::<VoteResponse<NodeId>>()
-        .with::<InstallSnapshotResponse<NodeId>>()
+        .with::<AppendEntriesResponse>()
+        .with::<VoteResponse>()
+        .with::<InstallSnapshotResponse>()
         .with::<BatchReply>()
         .with::<(u16, State)>()
         .with::<Identity>()
@@ -95,8 +95,8 @@ fn types() -> Lines {
         .with::<LockStatus>();
     answers.add_to(&mut lines, "answers", FRAMES);
     // Entries are versioned separately.
-    type NoEntries = (Vote, Option<LogId>, Option<LogId>, Membership<NodeId, Peer>);
-    let requests = Types::default().with::<NoEntries>().with::<SnapshotMeta<NodeId, Peer>>();
+    type NoEntries = (Vote, Option<LogId>, Option<LogId>, Membership);
+    let requests = Types::default().with::<NoEntries>().with::<SnapshotMeta>();
     requests.add_to(&mut lines, "engine", FRAMES);
     Types::default().with::<Entry>().with::<Reply>().add_to(&mut lines, "entries", command::SCHEMA);
     Types::default().with::<(u16, State, ActiveVersions)>().add_to(&mut lines, "states", machine::SCHEMA);
@@ -148,10 +148,9 @@ fn snapshots() -> [Snapshot; 2] {
 
 /// Sample requests, mostly those of the Raft engine.
 fn frames() -> Vec<(&'static str, Request)> {
-    let id = LogId::new(openraft::CommittedLeaderId::new(5, 77), 1234);
+    let id = LogId::new(LeaderId { term: 5, node_id: 77 }, 1234);
     let peer = Peer { name: "name".to_owned(), address: "host:1".to_owned() };
-    let membership: Membership<NodeId, Peer> =
-        Membership::new(vec![BTreeSet::from([77])], BTreeMap::from([(77, peer)]));
+    let membership = Membership::new(vec![BTreeSet::from([77])], BTreeMap::from([(77, peer)])).unwrap();
     let entries = vec![
         openraft::Entry { log_id: id, payload: openraft::EntryPayload::Blank },
         openraft::Entry { log_id: id, payload: openraft::EntryPayload::Membership(membership.clone()) },
@@ -159,13 +158,11 @@ fn frames() -> Vec<(&'static str, Request)> {
     let last_membership = StoredMembership::new(Some(id), membership);
     let meta = SnapshotMeta { last_log_id: Some(id), last_membership, snapshot_id: "id".to_owned() };
     let vote = Vote::new_committed(5, 77);
-    let append =
-        AppendEntriesRequest::<TypeConfig> { vote, prev_log_id: Some(id), entries, leader_commit: Some(id) };
-    let install =
-        openraft::raft::InstallSnapshotRequest { vote, meta, offset: 9, data: vec![1, 2, 3], done: true };
+    let append = AppendEntriesRequest { vote, prev_log_id: Some(id), entries, leader_commit: Some(id) };
+    let install = InstallSnapshotRequest { vote, meta, offset: 9, data: vec![1, 2, 3], done: true };
     vec![
         ("append", Request::Append(append)),
-        ("vote", Request::Vote(openraft::raft::VoteRequest::new(vote, Some(id)))),
+        ("vote", Request::Vote(VoteRequest::new(vote, Some(id)))),
         ("snapshot", Request::Snapshot(install)),
         ("claim", Request::Claim(ClusterId(Uuid::from_u128(9)))),
     ]

@@ -21,18 +21,16 @@ use coordinator::{
     cluster::{
         Batch, Call, ClusterId, Folder, Identity, Link, LinkError, Node, Operation, OperationOutcome, Peer,
         Refusal, Request, Response, Timing,
-        types::{BatchReply, LogId, Vote},
+        messages::{
+            AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+            SnapshotMeta, VoteRequest, VoteResponse,
+        },
+        types::{BatchReply, LeaderId, LogId, Vote},
     },
     command::{Command, Entry, Opening, Reply},
     machine::{Snapshot, State, apply},
 };
-use openraft::{
-    CommittedLeaderId, EntryPayload, SnapshotMeta, StoredMembership,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-        VoteRequest, VoteResponse,
-    },
-};
+use openraft::{EntryPayload, StoredMembership};
 use serde::{Serialize, de::DeserializeOwned};
 use uuid::Uuid;
 
@@ -73,7 +71,7 @@ fn commands() -> Vec<Command> {
 }
 
 fn log_id() -> LogId {
-    LogId::new(CommittedLeaderId::new(5, 77), 1234)
+    LogId::new(LeaderId { term: 5, node_id: 77 }, 1234)
 }
 
 fn peer() -> Peer {
@@ -92,7 +90,7 @@ fn requests() -> Vec<Request> {
     let entry = |payload| openraft::Entry { log_id: log_id(), payload };
     let batch = || commands().into_iter().map(Entry::from).collect::<Batch>();
     let members = BTreeMap::from([(77, peer()), (78, peer())]);
-    let membership = openraft::Membership::new(vec![BTreeSet::from([77])], members);
+    let membership = openraft::Membership::new(vec![BTreeSet::from([77])], members).unwrap();
     let entries = vec![
         entry(EntryPayload::Blank),
         entry(EntryPayload::Normal(batch())),
@@ -224,6 +222,28 @@ fn wire_encoding_matches_golden_file() {
         let again =
             if name.starts_with("request") { through::<Call>(bytes) } else { through::<Response>(bytes) };
         assert_eq!(&again, bytes, "{name}");
+    }
+}
+
+/// The bytes are those of openraft 0.9's errors, which release 0.7.0 sends.
+#[test]
+fn errors_of_earlier_releases_are_understood() {
+    for (written, meaning) in [
+        ("00010101", "has panicked"),
+        ("00010102", "has stopped"),
+        ("000101000105054dfbd20401000466756c6c00000000", "(Write, Apply("),
+        ("0001010001070101054dfbd2040002696401000466756c6c00000000", "full"),
+        ("00010100000203090000", "LogIndexNotFound(9, None)"),
+        ("020100000269640002696409", "snapshot id before offset 9"),
+    ] {
+        let written = bytes(written);
+        assert_eq!(through::<Response>(&written), written);
+        let told = match bincode::serde::decode_from_slice(&written, bincode::config::standard()).unwrap().0 {
+            Response::Append(Err(error)) => error.to_string(),
+            Response::Snapshot(Err(error)) => error.to_string(),
+            other => format!("{other:?}"),
+        };
+        assert!(told.contains(meaning), "{told}");
     }
 }
 

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use coordinator::Replica as _;
-use coordinator::cluster::types::{ClusterId, NodeId};
+use coordinator::cluster::messages::VoteRequest;
+use coordinator::cluster::types::{ClusterId, NodeId, Vote};
 use coordinator::cluster::{Call, Node, Refusal, Request, Response, Serve, Timing};
 use coordinator::testing::{LIMIT, Machines};
-use openraft::Vote;
-use openraft::raft::VoteRequest;
 use tokio::time::{sleep, timeout};
 
 use crate::support::{LOCK, acquire, others, token};
@@ -20,7 +19,7 @@ use crate::support::{LOCK, acquire, others, token};
 struct VoteRecorder {
     node: Arc<Node>,
     candidate: Arc<Node>,
-    votes: Mutex<Vec<[Vote<NodeId>; 2]>>,
+    votes: Mutex<Vec<[Vote; 2]>>,
 }
 
 #[async_trait]
@@ -32,7 +31,7 @@ impl Serve for VoteRecorder {
     async fn serve(&self, call: Call) -> Response {
         if let Request::Yield(announced) = call.request {
             // No node grants the lowest vote, and the refusal carries the node's own.
-            let request = Request::Vote(VoteRequest::new(Vote::default(), None));
+            let request = Request::Vote(VoteRequest::new(Vote::new(0, 0), None));
             let probe = Call { cluster: call.cluster, from: call.to, to: call.from, request };
             let Response::Vote(Ok(refusal)) = self.candidate.serve(probe).await else { panic!("no vote") };
             self.votes.lock().unwrap().push([announced, refusal.vote]);

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use openraft::ChangeMembers;
+use openraft::{ChangeMembers, async_runtime::WatchReceiver as _};
 use tokio::time::{Instant, sleep};
 
 use super::backup;
@@ -176,7 +176,7 @@ impl Node {
             return Err(OperateError::TooManyVoters);
         }
         self.caught_up(node, MAX_PROMOTION_LAG, CATCH_UP_TIMEOUT).await?;
-        self.change(ChangeMembers::AddVoterIds([node].into())).await?;
+        self.change_voters(|voters| voters.extend([node])).await?;
         Ok(OperationOutcome::Done)
     }
 
@@ -185,7 +185,7 @@ impl Node {
         let (voters, learners) = self.members();
         if voters.contains(&node) {
             self.check_quorum_without(node).await?;
-            self.change(ChangeMembers::RemoveVoters([node].into())).await?;
+            self.change_voters(|voters| voters.retain(|voter| *voter != node)).await?;
         } else if learners.contains(&node) {
             self.change(ChangeMembers::RemoveNodes([node].into())).await?;
         } else {
@@ -215,7 +215,7 @@ impl Node {
         if voters.contains(&dead) {
             self.caught_up(id, MAX_PROMOTION_LAG, CATCH_UP_TIMEOUT).await?;
             let voters = voters.into_iter().filter(|voter| *voter != dead).chain([id]).collect();
-            self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
+            self.change_voters(|present| *present = voters).await?;
         } else {
             self.change(ChangeMembers::RemoveNodes([dead].into())).await?;
         }
@@ -233,7 +233,7 @@ impl Node {
         loop {
             let (last, matched) = {
                 let metrics = self.raft.metrics();
-                let metrics = metrics.borrow();
+                let metrics = metrics.borrow_watched();
                 let replication = metrics.replication.as_ref();
                 let replication = replication.ok_or_else(|| failed("this node is no longer the leader"))?;
                 (metrics.last_log_index, replication.get(&node).copied().flatten())

@@ -1,14 +1,21 @@
 //! Membership changes through joint consensus.
 //!
 //! Invariants:
+//! - Every change of voters goes through a joint configuration, so the old quorum must agree to it too.
 //! - Any leader completes a joint configuration that it finds, even if the node that started the change is gone.
 //! - A voter is removed only if a majority of the remaining voters responds.
-use std::{collections::BTreeSet, sync::Weak, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Weak,
+    time::Duration,
+};
 
 use futures::future::join_all;
 use openraft::{
-    ChangeMembers, ServerState,
-    error::{ClientWriteError, RaftError},
+    ChangeMembers, EntryPayload, Precondition, ServerState,
+    async_runtime::WatchReceiver as _,
+    errors::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError},
+    raft::ClientWriteResponse,
 };
 use tokio::time::{sleep, timeout};
 
@@ -17,12 +24,16 @@ use super::operation::OperateError;
 use crate::cluster::node::Node;
 use crate::cluster::node_state::{Metrics, NodeState};
 use crate::cluster::peer::Request;
-use crate::cluster::types::{NodeId, Peer};
+use crate::cluster::types::{Membership, NodeId, Peer, TypeConfig};
 
 /// Interval between attempts to leave a joint configuration.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// Interval between attempts to propose a change while the leader is not ready for one.
+const READY_INTERVAL: Duration = Duration::from_millis(10);
 /// Timeout for probing a member.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+type Written = Result<ClientWriteResponse<TypeConfig>, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>;
 
 /// Completes interrupted membership changes while this node is the leader.
 pub(in crate::cluster) async fn run(node: Weak<Node>, node_state: NodeState) {
@@ -41,26 +52,72 @@ fn is_joint(now: &Metrics) -> bool {
     now.membership_config.membership().get_joint_config().len() > 1
 }
 
+/// Whether the leader has yet to commit an entry of its term, or to hear from a quorum.
+fn is_too_early(error: &ClientWriteError<TypeConfig>) -> bool {
+    match error {
+        ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_)) => true,
+        ClientWriteError::ForwardToLeader(forward) => forward.reason == ForwardReason::LeaseExpired,
+        _ => false,
+    }
+}
+
 impl Node {
     /// Returns the ids of the voters and of the learners.
     pub(crate) fn members(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
         let metrics = self.node_state.now();
         let membership = metrics.membership_config.membership();
-        (membership.voter_ids().collect(), membership.learner_ids().collect())
+        (membership.voter_ids().collect(), membership.non_write_voter_ids().collect())
     }
 
-    /// Proposes a membership change. After a timeout it may still commit.
+    /// Proposes a change of learners or addresses. After a timeout it may still commit.
     pub(crate) async fn change(&self, change: ChangeMembers<NodeId, Peer>) -> Result<(), OperateError> {
         let _guard = self.membership_lock.lock().await;
         self.write_change(change).await
     }
 
+    /// Proposes the voters that `edit` makes of the present ones. After a timeout the change may still commit.
+    pub(crate) async fn change_voters(
+        &self,
+        edit: impl FnOnce(&mut BTreeSet<NodeId>),
+    ) -> Result<(), OperateError> {
+        let _guard = self.membership_lock.lock().await;
+        let now = self
+            .raft
+            .with_raft_state(|state| state.membership_state.effective().clone())
+            .await
+            .map_err(failed)?;
+        let [voters] = now.membership().get_joint_config().as_slice() else {
+            return Err(failed("an earlier membership change is still in progress"));
+        };
+        let mut next = voters.clone();
+        edit(&mut next);
+        let nodes: BTreeMap<_, _> = now.nodes().map(|(id, peer)| (*id, peer.clone())).collect();
+        let joint = Membership::new(vec![voters.clone(), next], nodes).map_err(failed)?;
+        // `change_membership` would skip the joint configuration if only one voter changes.
+        let unchanged = || [Precondition::LastMembershipLogId { last_membership_log_id: *now.log_id() }];
+        self.write(|| self.raft.append_membership(joint.clone(), EntryPayload::Blank, unchanged())).await?;
+        self.write_change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
+    }
+
     async fn write_change(&self, change: ChangeMembers<NodeId, Peer>) -> Result<(), OperateError> {
-        match timeout(self.timing.limit, self.raft.change_membership(change, false)).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-                Err(failed("this node is no longer the leader"))
+        self.write(|| self.raft.change_membership(change.clone(), false)).await
+    }
+
+    /// Proposes a membership, as soon as the leader is ready for one.
+    async fn write<F: Future<Output = Written>>(&self, propose: impl Fn() -> F) -> Result<(), OperateError> {
+        let written = async {
+            loop {
+                match propose().await {
+                    Err(RaftError::APIError(error)) if is_too_early(&error) => sleep(READY_INTERVAL).await,
+                    outcome => return outcome,
+                }
             }
+        };
+        match timeout(self.timing.limit, written).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(RaftError::APIError(
+                ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+            ))) => Err(failed("this node is no longer the leader")),
             Ok(Err(error)) => Err(failed(error)),
             Err(_) => Err(failed("not committed in time; outcome unknown")),
         }
@@ -73,7 +130,7 @@ impl Node {
         if !is_joint(&now) {
             return Ok(());
         }
-        if *now.membership_config.log_id() > self.raft.metrics().borrow().last_applied {
+        if *now.membership_config.log_id() > self.raft.metrics().borrow_watched().last_applied {
             return Err(failed("an earlier membership change is still in progress"));
         }
         let next = now.membership_config.membership().get_joint_config().last();

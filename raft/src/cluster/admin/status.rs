@@ -1,5 +1,5 @@
 //! Builds a node's cluster status report.
-use std::time::Duration;
+use openraft::async_runtime::WatchReceiver as _;
 
 use super::operation::{GroupLine, GroupMemberLine, LockLine, MemberStatus, Status};
 use crate::cluster::node::Node;
@@ -10,7 +10,7 @@ impl Node {
     #[must_use]
     pub fn status(&self) -> Status {
         // Clone the metrics: holding the borrow would block openraft.
-        let metrics = self.raft.metrics().borrow().clone();
+        let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let members = membership.nodes().map(|(&node, peer)| MemberStatus {
             node,
@@ -38,7 +38,7 @@ impl Node {
             purged: index(metrics.purged),
             index: state.applied(),
             incarnation: state.incarnation(),
-            quorum_silence: metrics.millis_since_quorum_ack.map(Duration::from_millis),
+            quorum_silence: self.quorum_silence(),
             trouble: self.log.disk_error().or_else(|| {
                 let is_joint = membership.get_joint_config().len() > 1;
                 is_joint.then(|| "a change of voters is not complete yet".to_owned())

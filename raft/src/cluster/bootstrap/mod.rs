@@ -170,7 +170,7 @@ impl Node {
     /// Whether this node has no log entries and has never voted.
     fn is_pristine(&self) -> bool {
         let summary = self.log.summary();
-        summary.last.is_none() && summary.vote.is_none_or(|vote| vote == Default::default())
+        summary.last.is_none() && summary.vote.is_none_or(|vote| vote.leader_id.term == 0)
     }
 
     /// Claims this node for `cluster`, unless it belongs to another.

@@ -14,8 +14,8 @@ use std::{
 };
 
 use openraft::{
-    LogState, OptionalSend, RaftLogReader, StorageError, StorageIOError,
-    storage::{LogFlushed, RaftLogStorage},
+    LogState, OptionalSend, RaftLogReader,
+    storage::{IOFlushed, RaftLogStorage},
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -51,11 +51,8 @@ impl Log {
         let (wal, mut contents) = wal::open(disk.clone(), fresh)?;
         // A crashed leader may have replicated entries that are not on its own disk. If it resumed its term, it would
         // reuse their log ids for other entries, so it must be re-elected.
-        if let Some(vote) = contents
-            .summary
-            .vote
-            .as_mut()
-            .filter(|vote| vote.leader_id.voted_for() == Some(contents.summary.node))
+        if let Some(vote) =
+            contents.summary.vote.as_mut().filter(|vote| vote.leader_id.node_id == contents.summary.node)
         {
             vote.committed = false;
         }
@@ -136,7 +133,7 @@ impl Log {
 
     /// Whether this node created the entries as the current leader. Others must be durable before it acknowledges them.
     fn is_own_term(&self, vote: Option<Vote>, entries: &[LogEntry]) -> bool {
-        let own = vote.filter(|vote| vote.is_committed() && vote.leader_id().voted_for() == Some(self.node));
+        let own = vote.filter(|vote| vote.is_committed() && vote.leader_id.node_id == self.node);
         own.is_some_and(|vote| entries.iter().all(|entry| entry.log_id.leader_id == *vote.leader_id()))
     }
 
@@ -147,15 +144,11 @@ impl Log {
     }
 }
 
-fn write_failed(error: &io::Error) -> StorageError<NodeId> {
-    StorageIOError::write_logs(error).into()
-}
-
 impl RaftLogReader<TypeConfig> for Log {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Result<Vec<LogEntry>, StorageError<NodeId>> {
+    ) -> io::Result<Vec<LogEntry>> {
         let from = match range.start_bound() {
             Bound::Included(&from) => from,
             Bound::Excluded(&from) => from.saturating_add(1),
@@ -168,12 +161,16 @@ impl RaftLogReader<TypeConfig> for Log {
         };
         Ok(self.lock().contents.range(from, until))
     }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(self.summary().vote)
+    }
 }
 
 impl RaftLogStorage<TypeConfig> for Log {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError<NodeId>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let Summary { purged, last, .. } = self.summary();
         Ok(LogState { last_purged_log_id: purged, last_log_id: last })
     }
@@ -182,57 +179,50 @@ impl RaftLogStorage<TypeConfig> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError<NodeId>> {
-        self.write(Record::Vote(*vote)).await.map_err(|error| StorageIOError::write_vote(&error).into())
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.write(Record::Vote(*vote)).await
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError<NodeId>> {
-        Ok(self.summary().vote)
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError<NodeId>> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         // Persisted with the next entries. It only speeds up a restart; safety does not depend on it.
         self.lock().contents.summary.committed = committed;
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError<NodeId>> {
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         Ok(self.summary().committed)
     }
 
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<TypeConfig>,
-    ) -> Result<(), StorageError<NodeId>>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let (Summary { committed, vote, .. }, entries) = (self.summary(), Vec::from_iter(entries));
         if self.is_own_term(vote, &entries) {
-            let written = self.queue(Record::Entries { committed, entries }, Done::Deferred);
-            written.map_err(|error| write_failed(&error))?;
-            callback.log_io_completed(Ok(()));
-            return Ok(());
+            self.queue(Record::Entries { committed, entries }, Done::Deferred)?;
+        } else {
+            // openraft would go on to apply the entries. `Durable` knows only indexes, so until this write ends it may
+            // still describe the entries that these replace.
+            self.write(Record::Entries { committed, entries }).await?;
         }
-        self.queue(Record::Entries { committed, entries }, Done::Flushed(callback))
-            .map_err(|error| write_failed(&error))
+        callback.io_completed(Ok(()));
+        Ok(())
     }
 
-    async fn truncate(&mut self, since: LogId) -> Result<(), StorageError<NodeId>> {
-        self.queue(Record::Truncate(since.index), Done::Unsynced).map_err(|error| write_failed(&error))
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.queue(Record::Truncate(last.map_or(0, |last| last.index.saturating_add(1))), Done::Unsynced)
     }
 
-    async fn purge(&mut self, upto: LogId) -> Result<(), StorageError<NodeId>> {
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         // openraft purges entries while the leader's snapshot is still being written. After a power loss in between,
         // the node would have neither.
         if let Some(snapshot) = &mut self.snapshot {
             let is_settled = |coverage: &Coverage| coverage.failed || coverage.upto >= Some(upto);
             if !snapshot.wait_for(is_settled).await.is_ok_and(|coverage| !coverage.failed) {
-                return Err(write_failed(&io::Error::other("failed to write snapshot")));
+                return Err(io::Error::other("failed to write snapshot"));
             }
         }
-        self.queue(Record::Purge(upto), Done::Unsynced).map_err(|error| write_failed(&error))
+        self.queue(Record::Purge(upto), Done::Unsynced)
     }
 }

@@ -6,20 +6,19 @@
 //!   records that version, so an older build reports it as unsupported.
 use std::{io, sync::Arc, time::Duration};
 
-use openraft::SnapshotMeta;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
 
 use super::disk::{self, Disk};
 use super::wal::{Frame, JournalError, decode, encode, read_frame, write_frame};
-use crate::cluster::types::{LogId, NodeId, Peer};
+use crate::cluster::{messages::SnapshotMeta, types::LogId};
 use crate::machine;
 
 pub(crate) const NAME: &str = "snapshot";
 /// Retry interval while the disk is full.
 const DISK_FULL_RETRY: Duration = Duration::from_millis(500);
 
-pub(crate) type Meta = SnapshotMeta<NodeId, Peer>;
+pub(crate) type Meta = SnapshotMeta;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Stored {

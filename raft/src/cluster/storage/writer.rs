@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use openraft::storage::LogFlushed;
 use tokio::{
     sync::{Notify, mpsc, oneshot},
     time::Instant,
@@ -18,7 +17,7 @@ use tokio::{
 
 use super::disk::Disk;
 use super::wal::{JournalError, Record, Summary, Wal};
-use crate::cluster::types::{LogId, TypeConfig};
+use crate::cluster::types::LogId;
 use crate::spawn::spawn_boxed;
 
 /// Retry interval while the disk is full.
@@ -138,33 +137,20 @@ pub(crate) struct Job {
 }
 
 /// How a job's completion is reported.
+#[derive(Debug)]
 pub(crate) enum Done {
     /// Not reported. The record needs no sync of its own.
     Unsynced,
     /// Only through [`Durable`].
     Deferred,
-    /// Through openraft's callback for appended entries.
-    Flushed(LogFlushed<TypeConfig>),
-    /// Through a channel, for other records.
+    /// Through a channel.
     Reply(oneshot::Sender<io::Result<()>>),
-}
-
-impl std::fmt::Debug for Done {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Unsynced => "Unsynced",
-            Self::Deferred => "Deferred",
-            Self::Flushed(_) => "Flushed",
-            Self::Reply(_) => "Reply",
-        })
-    }
 }
 
 impl Done {
     fn complete(self, result: io::Result<()>) {
         match self {
             Self::Unsynced | Self::Deferred => {}
-            Self::Flushed(callback) => callback.log_io_completed(result),
             // The caller may have cancelled.
             Self::Reply(waiter) => drop(waiter.send(result)),
         }
@@ -178,7 +164,7 @@ pub(crate) fn start(
     health: Health,
     durable: Durable,
 ) -> io::Result<mpsc::UnboundedSender<Job>> {
-    // openraft bounds the queue: it waits for each append to be flushed or, on the leader, to be applied.
+    // The queue is bounded: a follower waits for each append to be flushed, and a leader for it to be applied.
     let (sender, jobs) = mpsc::unbounded_channel();
     let writer = Writer { wal, health, durable, failed: None };
     if disk.simulated().is_some() {

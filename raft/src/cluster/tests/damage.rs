@@ -25,7 +25,7 @@ async fn acknowledged_data_survives_power_loss() {
     assert_eq!((log.node(), log.summary().vote), (NODE, Some(vote(3))));
     assert_eq!(indexes(&mut log).await, (0..=9).collect::<Vec<_>>());
     append(&mut log, 4, 10..=10).await;
-    log.truncate(id(4, 10)).await.unwrap();
+    log.truncate_after(Some(id(3, 9))).await.unwrap();
     log.purge(id(3, 6)).await.unwrap();
     append(&mut log, 5, 10..=11).await;
     disk.crash(0);
@@ -198,7 +198,7 @@ async fn full_for_a_while(set_full: fn(&MemoryDisk, bool)) {
     let disk = written().await;
     let mut log = open(&disk).unwrap();
     append(&mut log, 3, 10..=20).await;
-    log.truncate(id(3, 10)).await.unwrap(); // Synced only with the next append.
+    log.truncate_after(Some(id(3, 9))).await.unwrap(); // Synced only with the next append.
     set_full(&disk, true);
     let waiting = tokio::spawn({
         let mut log = log.clone();

@@ -3,9 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use openraft::{
-    EntryPayload, RaftNetwork as _, RaftNetworkFactory as _,
-    network::RPCOption,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
+    EntryPayload, RaftNetworkFactory as _, RaftNetworkV2 as _, network::RPCOption,
     storage::RaftLogStorage as _,
 };
 use tokio::time::Instant;
@@ -15,6 +13,7 @@ use crate::{
     SessionId,
     cluster::{
         Call, Link, LinkError, Peer, Response,
+        messages::{AppendEntriesRequest, AppendEntriesResponse},
         network::{Network, RpcClient},
         types::{Batch, Vote},
     },
@@ -40,13 +39,12 @@ async fn pause(commands: usize, term: u64, committed: Option<u64>) -> Duration {
     let close = || Command::Close { session: SessionId(uuid::Uuid::nil()) }.into();
     let mut entry = entry(term, 0);
     entry.payload = EntryPayload::Normal(Batch::from_iter((0..commands).map(|_| close())));
-    let mut vote = Vote::new(2, NODE);
-    vote.commit();
+    let vote = Vote::new_committed(2, NODE);
     let rpc = AppendEntriesRequest { vote, prev_log_id: None, entries: vec![entry], leader_commit: None };
     let mut network = Network(RpcClient::new(log, Arc::new(Quick)));
     let mut client = network.new_client(9, &Peer::default()).await;
     let started = Instant::now();
-    client.append_entries(rpc, RPCOption::new(Duration::from_secs(1))).await.unwrap();
+    client.append_entries(rpc, RPCOption::new(Duration::from_secs(1))).await.unwrap().unwrap();
     started.elapsed()
 }
 

@@ -3,6 +3,7 @@ mod appending;
 mod damage;
 mod electing;
 mod idle;
+mod snapshots;
 mod suite;
 mod writing;
 
@@ -13,7 +14,7 @@ use openraft::{EntryPayload, storage::RaftLogStorageExt as _};
 use super::storage::disk::Disk;
 use super::storage::log::Log;
 use super::storage::wal::{JournalError, LogEntry};
-use super::types::{Batch, LogId, Vote};
+use super::types::{Batch, LeaderId, LogId, Vote};
 use crate::{command::Command, testing::MemoryDisk};
 
 const NODE: u64 = 7;
@@ -23,7 +24,7 @@ fn open(disk: &MemoryDisk) -> Result<Log, JournalError> {
 }
 
 fn id(term: u64, index: u64) -> LogId {
-    LogId::new(openraft::CommittedLeaderId::new(term, NODE), index)
+    LogId::new(LeaderId { term, node_id: NODE }, index)
 }
 
 fn entry(term: u64, index: u64) -> LogEntry {

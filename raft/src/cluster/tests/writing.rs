@@ -1,7 +1,7 @@
 //! Tests of log durability and group commit.
 use std::time::Duration;
 
-use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
+use openraft::storage::RaftLogStorage as _;
 use tokio::time::{Instant, timeout};
 
 use super::*;
@@ -101,7 +101,7 @@ async fn truncation_lowers_durable_index() {
     let (disk, mut log) = leading().await;
     append(&mut log, 3, 0..=5).await;
     log.reached(5).await.unwrap();
-    log.truncate(id(3, 2)).await.unwrap();
+    log.truncate_after(Some(id(3, 1))).await.unwrap();
     append(&mut log, 3, 2..=3).await;
     tokio::time::sleep(WRITE_LATENCY * 3 / 2).await;
     assert!(log.durable().is(1) && !log.durable().is(2), "truncated, but not yet rewritten");
@@ -117,12 +117,12 @@ async fn apply_waits_for_durability() {
     let file = SnapshotFile::new(disk.attach());
     let mut machine = Machine::open(file, ClockRate::default()).unwrap().with_log(&log);
     append(&mut log, 3, 0..=0).await;
-    assert!(timeout(WRITE_LATENCY / 2, machine.apply([entry(3, 0)])).await.is_err());
-    assert_eq!(machine.apply([entry(3, 0)]).await.unwrap().len(), 1);
+    assert!(timeout(WRITE_LATENCY / 2, machine.apply_entries(vec![entry(3, 0)])).await.is_err());
+    assert_eq!(machine.apply_entries(vec![entry(3, 0)]).await.unwrap().len(), 1);
     disk.set_broken(true);
     append(&mut log, 3, 1..=1).await;
-    assert!(machine.apply([entry(3, 1)]).await.is_err(), "an unwritable entry is never applied");
-    assert!(log.truncate(id(3, 1)).await.is_err(), "openraft gets the error");
+    assert!(machine.apply_entries(vec![entry(3, 1)]).await.is_err(), "an unwritable entry is never applied");
+    assert!(log.truncate_after(Some(id(3, 0))).await.is_err(), "openraft gets the error");
 }
 
 #[tokio::test(start_paused = true)]

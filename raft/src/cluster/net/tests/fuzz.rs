@@ -66,12 +66,15 @@ fn bodies() -> Vec<Bytes> {
         Request::Identify,
         weighing(vec![1, 2, 3]),
         Request::Follow { after: Index(5), wait: Duration::from_millis(1) },
-        Request::Vote(openraft::raft::VoteRequest::new(openraft::Vote::new(3, 3), None)),
+        Request::Vote(crate::cluster::messages::VoteRequest::new(openraft::Vote::new(3, 3), None)),
         Request::Claim(OWN),
         Request::Append(openraft::raft::AppendEntriesRequest {
             vote: openraft::Vote::new_committed(3, 3),
             prev_log_id: None,
-            entries: vec![openraft::Entry::default()],
+            entries: vec![openraft::Entry {
+                log_id: openraft::LogId::new(crate::cluster::types::LeaderId { term: 0, node_id: 0 }, 0),
+                payload: openraft::EntryPayload::Blank,
+            }],
             leader_commit: None,
         }),
     ];

@@ -84,7 +84,7 @@ async fn excess_requests_are_rejected_as_overloaded() {
     let (refused, ..) = timeout(LIMIT, waiting).await.unwrap();
     assert!(matches!(refused, Err(LinkError::Unreachable { .. })), "{refused:?}");
     // Raft traffic is unaffected.
-    let vote = Request::Vote(openraft::raft::VoteRequest::new(openraft::Vote::new(1, 3), None));
+    let vote = Request::Vote(crate::cluster::messages::VoteRequest::new(openraft::Vote::new(1, 3), None));
     assert!(matches!(ask(&near, &far.peer, vote).await, Ok(Response::Done)));
     assert_eq!(far.network.counts().overloaded, 1);
 }

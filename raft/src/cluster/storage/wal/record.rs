@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::types::{ClusterId, LogId, NodeId, TypeConfig, Vote};
 
-pub(crate) type LogEntry = openraft::Entry<TypeConfig>;
+pub(crate) type LogEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
 
 /// One change to the log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -129,12 +129,11 @@ impl Contents {
 
 #[cfg(test)]
 mod tests {
-    use openraft::CommittedLeaderId;
-
     use super::*;
+    use crate::cluster::types::LeaderId;
 
     fn entry(term: u64, index: u64) -> LogEntry {
-        let log_id = LogId::new(CommittedLeaderId::new(term, 1), index);
+        let log_id = LogId::new(LeaderId { term, node_id: 1 }, index);
         LogEntry { log_id, payload: EntryPayload::Blank }
     }
 

@@ -1,13 +1,16 @@
-//! openraft's async runtime: tokio with an RNG that simulations can seed.
+//! openraft's async runtime: tokio, made deterministic for simulations.
 //!
-//! Invariant: everything except the RNG is delegated to `TokioRuntime`.
+//! Invariant: everything except the RNG and the watch channel is delegated to `TokioRuntime`.
+pub(super) mod watch;
+
 use std::{future::Future, time::Duration};
 
-use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
+use openraft::{AsyncRuntime, OptionalSend};
+use openraft_rt_tokio::TokioRuntime;
 
 use crate::rng::Chance;
 
-/// `TokioRuntime` with a seedable RNG.
+/// `TokioRuntime` with a seedable RNG and an ordered watch channel.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Runtime;
 
@@ -19,9 +22,10 @@ impl AsyncRuntime for Runtime {
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = Chance;
-    type OneshotSender<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
-    type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
-    type OneshotReceiver<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
+    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
+    type Watch = watch::Ordered;
+    type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
+    type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
     fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
     where
@@ -61,7 +65,12 @@ impl AsyncRuntime for Runtime {
         Chance::here()
     }
 
-    fn oneshot<T: OptionalSend>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
-        TokioRuntime::oneshot()
+    fn new(_threads: usize) -> Self {
+        Self
+    }
+
+    /// Only openraft's test suites call this. A node runs on its caller's runtime.
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        TokioRuntime::new(1).block_on(future)
     }
 }
