@@ -36,7 +36,7 @@ await open(server, '/zones', async (page) => {
   }
 }).finally(() => Promise.all([closeBrowser(), server.stop()]));
 
-const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
+const median = (values) => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)];
 const requests = server.log().split('\n').filter((line) => line.includes('request answered')).map((line) => JSON.parse(line));
 const medians = zones.map(({ size, path, times }) => {
   // Each opening lists the apex, the first page and all of a short zone. The slowest shows what painting could hide.

@@ -63,8 +63,7 @@ export function bulkTests() {
     const zone = await server.zone('slow.example.', [['old1', 'A', '192.0.2.1'], ['www', 'A', '192.0.2.3']]);
     await open(server, zone, async (page) => {
       await shows(page, '192.0.2.3');
-      let hold;
-      const held = new Promise((resolve) => (hold = resolve));
+      const { promise: held, resolve: hold } = Promise.withResolvers();
       await page.route('**/recordsets?*old*', (route) => hold(route), { times: 1 });
       await enter(page, { 'Search records': 'old' });
       const search = await held;

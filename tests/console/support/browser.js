@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { LIMIT } from './server.js';
@@ -12,7 +12,7 @@ export const MARKUP = '<img src=x id=injected onerror=alert(1)>';
 export const PHONE = { width: 375, height: 740 };
 const DESKTOP = { width: 1200, height: 760 };
 
-const ASSETS = new URL('../../../src/http/console/assets/', import.meta.url);
+const ASSETS = join(import.meta.dirname, '../../../src/http/console/assets');
 let launched;
 
 export function browser() {
@@ -51,7 +51,7 @@ async function serveFromDisk(context, server) {
   const policy = (await fetch(server.console)).headers.get('Content-Security-Policy');
   await context.route((url) => url.pathname.startsWith('/console/') && !url.pathname.startsWith('/console/login'), (route) => {
     const name = new URL(route.request().url()).pathname.replace('/console/', '') || 'index.html';
-    return route.fulfill({ path: fileURLToPath(new URL(name, ASSETS)), headers: { 'Content-Security-Policy': policy } });
+    return route.fulfill({ path: join(ASSETS, name), headers: { 'Content-Security-Policy': policy } });
   });
 }
 

@@ -38,7 +38,7 @@ async function validate({ call }, draft, edits) {
     if (!(error instanceof ApiError && error.type === 'invalid_changeset')) throw error;
     const own = error.violations.filter(({ path, validator }) =>
       Number(path[1]) < sent.length && !['version_mismatch', 'recordset_not_found'].includes(validator));
-    if (own.length > 0) throw new Error(own.map(({ message }) => message).join('\n'));
+    if (own.length > 0) throw new Error(own.map(({ message }) => message).join('\n'), { cause: error });
   }
 }
 
