@@ -26,7 +26,7 @@ case $language in
         ;;
     js)
         "$root/scripts/lib/install.sh" node
-        npm install --silent --prefix . ky@1
+        npm install --silent --prefix . ky@2
         mv example dns.test.mjs
         timeout 300 node --test
         ;;
