@@ -46,6 +46,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Without micromamba, the steps with RabbitMQ 4 and OpenTofu would be skipped.
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -24,6 +24,11 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The manual's site takes Mermaid from npm.
+      - uses: actions/setup-node@v6
+        if: matrix.architecture == 'amd64'
+        with:
+          node-version: 26
       - run: scripts/lib/install.sh dpkg-shlibdeps buildah
       - run: rustup component add llvm-tools
       - run: scripts/release --tag "$GITHUB_REF_NAME" target/files

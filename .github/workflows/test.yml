@@ -24,6 +24,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v6
+        if: matrix.name != 'quick-tests'
+        with:
+          node-version: 26
       # Keeps the compiled dependencies and nextest.
       - uses: Swatinem/rust-cache@v2
         with:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the programs that tests need and this machine lacks, from Debian's packages, as root or through sudo.
 # Does nothing where they are all there. Services that the packages bring are not started. With the names of further programs
-# (etcd, patroni, zookeeper) only those.
+# (etcd, patroni, zookeeper) only those. Node.js is only checked, because Debian's is too old.
 set -euo pipefail
 PATH="$PATH:/usr/sbin:/sbin"
 
@@ -18,6 +18,18 @@ basics() {
 postgres() { compgen -G "/usr/lib/postgresql/*/bin/initdb" >/dev/null || missing+=(postgresql); need openssl openssl; }
 # The module that makes virtual environments is a package of its own, and half of it is there without that package.
 venv() { python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || missing+=(python3-venv); }
+require_node() {
+    local oldest=26 version problem
+    if ! version=$(node --version 2>/dev/null); then problem="node is missing or does not start"
+    elif ! [[ $version =~ ^v([0-9]+)\. ]] || ((BASH_REMATCH[1] < oldest)); then problem="$(command -v node) is $version"
+    elif ! command -v npm >/dev/null 2>&1; then problem="npm is missing"
+    else return 0
+    fi
+    echo "This needs Node.js $oldest or later with npm, but $problem." >&2
+    echo "Install it from nodejs.org or conda-forge, and put it first on the PATH." >&2
+    echo "With ORDAIN_TEST_NODE=0, scripts/test and scripts/lint skip the steps that need it." >&2
+    exit 1
+}
 tests() {
     basics
     need named bind9
@@ -64,7 +76,7 @@ for program in "$@"; do
             compgen -G "/usr/lib/*/pdns/liblmdbbackend.so" >/dev/null || missing+=(pdns-backend-lmdb)
             ;;
         go) need go golang-go ;;
-        node) need node nodejs; need npm npm ;;
+        node) require_node ;;
         chromium)
             need chromium chromium
             [ -e /usr/share/fonts/truetype/dejavu/DejaVuSansMono.ttf ] || missing+=(fonts-dejavu-core)

@@ -54,9 +54,9 @@ suite_build() {
 }
 
 suite_package() {
-    step_with NETNS "release files: package, tarball and image" tests/release/files.sh "$ordain"
-    # The step above includes this one, which needs no privilege.
-    if switched_off NETNS; then step "Debian package: lint" tests/release/package.sh "$ordain" lint; fi
+    step_with "NETNS NODE" "release files: package, tarball and image" tests/release/files.sh "$ordain"
+    # The step above includes this one, which needs neither privilege nor Node.js.
+    if switched_off NETNS || switched_off NODE; then step "Debian package: lint" tests/release/package.sh "$ordain" lint; fi
     step_with "RABBITMQ POSTGRES BIND HAPROXY" "the training of a release's build" scripts/train "$ordain"
     step "Kubernetes manifests" tests/release/image.sh manifest
     step_with "NETNS POSTGRES" "the pods of the Kubernetes cluster" tests/release/kubernetes.sh "$ordain"

@@ -3,7 +3,7 @@
 import json
 import re
 
-from host import Host
+from host import Host, node_folder
 from kit import ROOT, Failure
 from pages import API_CLIENTS, Place
 from scenarios import PUBLIC, runs, start_with_tls
@@ -53,7 +53,8 @@ def api_guide(host: Host) -> None:
 @runs(AUTHENTICATE, GENERATE, USE)
 def generated_clients(host: Host) -> None:
     authenticate(host)
-    host.run(f"PATH={GENERATORS}/bin:$PATH && ln -s {GENERATORS}/node_modules . && export npm_config_offline=true")
+    host.run(f"PATH={GENERATORS}/bin:{node_folder()}:$PATH")
+    host.run(f"ln -s {GENERATORS}/node_modules . && export npm_config_offline=true")
     with host.follow(GENERATE) as steps:
         steps.run("curl")
         output = steps.run("openapi-python-client")

@@ -28,6 +28,11 @@ def copy_checkout(to: Path, binary: Path) -> None:
     (to / "target/debug/ordain").symlink_to(binary)
 
 
+def node_folder() -> Path:
+    """Where the caller's Node.js is. A host's PATH may lack that folder, or lead to an older Node.js."""
+    return Path(output_of("node", "--print", "process.execPath").strip()).parent
+
+
 class Host:
     def __init__(self, binary: Path, work: Path) -> None:
         isolate()

@@ -16,7 +16,7 @@ from acme_site import (
     renew,
     set_api_keys,
 )
-from host import Host
+from host import Host, node_folder
 from kit import ROOT
 from pages import HTTPS, PROXIES, Place
 from scenarios import PUBLIC, runs
@@ -79,7 +79,7 @@ def use(host: Host, url: str) -> None:
     host.run(f"export ORDAIN_URL={url} && curl -sSf {url}/", '"versions"', wait=True)
     zone = f"{uuid.uuid4().hex[:8]}.example"
     client_commands.run_all(host, zone)
-    host.run(f"ORDAIN_CONSOLE_PROXY={url} node {ROOT}/tests/console/smoke.js")
+    host.run(f"ORDAIN_CONSOLE_PROXY={url} {node_folder()}/node {ROOT}/tests/console/smoke.js")
     host.run("ordain zone delete example.org --yes --wait")
     drive(host, url, f"copied-{zone}")
 
