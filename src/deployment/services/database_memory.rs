@@ -17,6 +17,7 @@ use ordain_runtime::clock::Clock;
 use ordain_runtime::health::Condition;
 use ordain_store::driver::Timeline;
 use ordain_store::repo::admin::deployment;
+use ordain_store::repo::ledger::has_unenforced;
 use ordain_store::repo::recovery;
 use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
@@ -288,12 +289,13 @@ impl DatabaseMemory {
         let Some(ledger) = self.ledger.as_mut().filter(|_| is_own) else { return Ok(()) };
         // A host whose own memory has gone back too can lift a snapshot's mark before this one sees it.
         if self.has_been_away && is_primary {
-            match ledger.newer(store, deployment).await {
-                Ok(newer) if !newer.is_empty() => {
-                    Box::pin(apply_ledger(store, self.clock, ledger, deployment)).await?;
-                }
-                Ok(_) | Err(LedgerError::File { .. }) => {}
-                Err(error) => return Err(error),
+            let has_newer = match ledger.newer(store, deployment).await {
+                Err(LedgerError::File { .. }) => false,
+                newer => !newer?.is_empty(),
+            };
+            // An interruption can leave facts merged, and not yet enforced.
+            if has_newer || store.read(|tx| Box::pin(has_unenforced(tx))).await? {
+                Box::pin(apply_ledger(store, self.clock, ledger, deployment)).await?;
             }
             self.has_been_away = false;
         }

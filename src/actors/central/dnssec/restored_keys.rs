@@ -2,7 +2,6 @@
 //!
 //! Invariant: [`sign_all`] finds its work in the database, so it also finishes what an interrupted run has begun.
 
-use ordain_domain::dns::name::Name;
 use ordain_domain::dnssec::lifecycle::{Lifecycle, Wait};
 use ordain_domain::ids::ZoneId;
 use ordain_domain::time::Timestamp;
@@ -80,23 +79,17 @@ fn without_keys(mut lifecycle: Lifecycle, now: Timestamp) -> Lifecycle {
 /// Signs the zones that [`put_keys`] has changed, and their parents, so that mdns serves no broken chain. Returns the zones
 /// that failed, and what owners must correct in hosted parents, such as DS records that they wrote themselves.
 pub(crate) async fn sign_all(store: &Store, clock: Clock) -> Result<Vec<String>, StoreError> {
-    let mut changed = store.read(|tx| Box::pin(dnssec::with_unpublished_event(tx, EVENT))).await?;
+    let changed = store.read(|tx| Box::pin(dnssec::with_unpublished_event(tx, EVENT))).await?;
     let mut problems = Vec::new();
     // The DS records in a hosted parent must name the children's keys when the parent is signed.
-    let mut parents = Vec::new();
     for (id, name) in &changed {
         match store.transact(|tx| Box::pin(update_parents(tx, *id, clock.now()))).await {
-            Ok((above, warnings)) => {
-                parents.extend(above);
-                problems.extend(warnings);
-            }
+            Ok(warnings) => problems.extend(warnings),
             Err(error) if error.may_pass() => return Err(error),
             Err(error) => problems.push(format!("cannot update the DS records of {name}: {error}")),
         }
     }
-    changed.extend(parents);
-    changed.sort_by_key(|(id, _)| *id);
-    changed.dedup_by_key(|(id, _)| *id);
+    let changed = store.read(|tx| Box::pin(dnssec::with_unpublished_event(tx, EVENT))).await?;
     let signer = Signer::new(store.clone(), clock);
     for batch in changed.chunks(MAX_CONCURRENT_ZONES) {
         let mut jobs = Vec::new();
@@ -119,14 +112,9 @@ pub(crate) async fn sign_all(store: &Store, clock: Clock) -> Result<Vec<String>,
     Ok(problems)
 }
 
-/// Returns the signed parents that have changed and may now be published, and the zone's warnings.
-async fn update_parents(
-    tx: &mut dyn Tx,
-    id: ZoneId,
-    now: Timestamp,
-) -> Result<(Vec<(ZoneId, Name)>, Vec<String>), StoreError> {
-    let Some(zone) = zones::get_any(tx, id).await? else { return Ok((Vec::new(), Vec::new())) };
-    let mut parents = Vec::new();
+/// Marks the signed parents that change, so that any host signs them next. Returns the zone's warnings.
+async fn update_parents(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<Vec<String>, StoreError> {
+    let Some(zone) = zones::get_any(tx, id).await? else { return Ok(Vec::new()) };
     for id in delegations::update_parents(tx, &zone.name, now).await? {
         if let Some((mut parent, check)) = serial_checks::lock(tx, id).await?
             && !check.is_held
@@ -134,9 +122,9 @@ async fn update_parents(
         {
             let serial = parent.serial;
             serials::apply(tx, &mut parent, check, Cause::LostCopy(serial), now).await?;
-            parents.push((id, parent.name));
+            dnssec::add_event(tx, id, parent.progress.generation, EVENT).await?;
         }
     }
     let warnings = warnings::of_zone(tx, &zone).await?;
-    Ok((parents, warnings.iter().map(|warning| format!("{}: {warning}", zone.name)).collect()))
+    Ok(warnings.iter().map(|warning| format!("{}: {warning}", zone.name)).collect())
 }

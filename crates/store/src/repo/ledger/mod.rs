@@ -134,6 +134,13 @@ pub async fn merge(tx: &mut dyn Tx, facts: &[Fact]) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// True if a merged fact is not in force, although its subject does not wait for a missing zone.
+pub async fn has_unenforced(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM ledger l WHERE l.is_pending AND (l.kind NOT IN ('zone_owners', 'dnssec_zones') \
+               OR EXISTS (SELECT 1 FROM zones z WHERE z.id = l.subject)) LIMIT 1";
+    Ok(tx.row(sql, args![]).await?.is_some())
+}
+
 /// Lists the pending facts about TSIG keys, pools and the zones that exist, in the order in which to enforce them.
 /// Within a kind, deletions come first, because they free names.
 pub async fn pending(tx: &mut dyn Tx) -> Result<Vec<Subject>, StoreError> {
