@@ -67,16 +67,7 @@ async fn create(
     if served.is_secondary && served.masters.is_empty() {
         return Err(Failure::Refused("its masters are unknown; create it again"));
     }
-    // A pool has a name once, so this zone was deleted before the host's was created.
-    let same_name = zones::by_name(tx, &served.name).await?;
-    if let Some(mut former) = same_name.into_iter().find(|zone| zone.pool_id == served.pool_id) {
-        former.progress =
-            Progress { action: Action::None, status: Status::Deleted, ..former.progress.deleting() };
-        zones::mark_gone(tx, &former, now).await?;
-        if let Some((catalog, name)) = catalogs::of_pool(tx, served.pool_id).await? {
-            set_members(tx, (catalog, &name), &[(former.id, None)], now).await?;
-        }
-    }
+    free_name(tx, served, now).await?;
     let (parent_id, children) = neighbours(tx, served).await?;
     let zone = Zone {
         id: served.id,
@@ -108,10 +99,25 @@ async fn create(
     Ok(join_pool(tx, served, &children, now).await?)
 }
 
+/// A pool has a name once, so a zone that has it in the database was deleted before the host served its own.
+async fn free_name(tx: &mut dyn Tx, served: &Served, now: Timestamp) -> Result<(), StoreError> {
+    let same_name = zones::by_name(tx, &served.name).await?;
+    if let Some(mut former) = same_name.into_iter().find(|zone| zone.pool_id == served.pool_id) {
+        former.progress =
+            Progress { action: Action::None, status: Status::Deleted, ..former.progress.deleting() };
+        zones::mark_gone(tx, &former, now).await?;
+        if let Some((catalog, name)) = catalogs::of_pool(tx, served.pool_id).await? {
+            set_members(tx, (catalog, &name), &[(former.id, None)], now).await?;
+        }
+    }
+    Ok(())
+}
+
 async fn undelete(tx: &mut dyn Tx, old: Zone, served: &Served, now: Timestamp) -> Result<Zone, Failure> {
     if old.progress.status != Status::Deleted {
         zones::mark_gone(tx, &old, now).await?;
     }
+    free_name(tx, served, now).await?;
     let old = locked(tx, old.id).await?;
     let is_whole = deleted::contents(tx, old.id).await?.are_complete(&old);
     let (parent_id, children) = neighbours(tx, served).await?;

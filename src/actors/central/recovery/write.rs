@@ -12,12 +12,14 @@ use ordain_domain::zone::{SoaTimers, Zone};
 use ordain_store::repo::next_versions::write_version;
 use ordain_store::repo::recordsets::{self, RecordsetKey};
 use ordain_store::repo::recovery::Gap;
+use ordain_store::repo::refreshes::Refresh;
 use ordain_store::repo::{dnssec, pools, refreshes, serial_checks, versions, zones};
 use ordain_store::{StoreError, Tx};
 
 use super::{Failure, place};
 use crate::actors::central::repair::serials;
 use crate::actors::central::writer::ZoneWriter;
+use crate::actors::central::writer::children::needs_delegations;
 
 /// The user that the history shows.
 const USER: &str = "recovery";
@@ -65,6 +67,7 @@ pub(super) async fn plan(
     served: &Served,
     now: Timestamp,
 ) -> Result<Plan, StoreError> {
+    let delegates = needs_delegations(tx, zone).await?;
     let mut stored = Vec::new();
     let mut after = None;
     loop {
@@ -77,6 +80,7 @@ pub(super) async fn plan(
                 &Zone { ttl: served.default_ttl, ..zone.clone() },
                 stored,
                 served,
+                delegates,
                 now,
             ));
         }
@@ -146,5 +150,7 @@ async fn write_transferred(
     versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
     let soa = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Soa).await?;
     write_version(tx, &mut zone, soa, served.at_apex(RecordType::Soa).first().cloned(), now).await?;
-    refreshes::ask(tx, zone.id, false, now).await
+    // The host has served it until now, so it has not expired.
+    let refresh = Refresh { due_at: now, forced: false, attempts: 0, checked_at: Some(now), expired: false };
+    refreshes::put(tx, zone.id, &refresh).await
 }

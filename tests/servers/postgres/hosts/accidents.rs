@@ -35,9 +35,10 @@ pub(in crate::postgres) fn prepare(host: &Host) {
             "zone create again.example",
             "zone create back.example",
             "record set back.example www A 192.0.2.10",
-            "zone delete back.example --yes --wait",
             "record set example.org old A 192.0.2.9",
             "record set example.org www A 192.0.2.1 --wait",
+            // Last, because a restore moves the last change in the feed.
+            "zone delete back.example --yes --wait",
         ],
     );
     let token = host.run("token create leaver --project admin --roles admin").unwrap();

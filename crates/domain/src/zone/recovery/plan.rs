@@ -23,8 +23,9 @@ pub struct Plan {
     pub addresses: Vec<(Name, Vec<IpAddr>)>,
 }
 
-/// `zone` has the version's default TTL already, and `stored` has all its recordsets.
-pub fn plan(zone: &Zone, stored: Vec<Recordset>, served: &Served, now: Timestamp) -> Plan {
+/// `zone` has the version's default TTL already, and `stored` has all its recordsets. With `delegates`, the service
+/// writes the delegations of its hosted children.
+pub fn plan(zone: &Zone, stored: Vec<Recordset>, served: &Served, delegates: bool, now: Timestamp) -> Plan {
     let names_of = |kind| served.sets.iter().filter(move |set| set.kind == kind).map(|set| &set.name);
     let mut addresses = BTreeMap::<&Name, Vec<IpAddr>>::new();
     addresses.extend(names_of(RecordType::ALIAS).map(|name| (name, Vec::new())));
@@ -49,7 +50,7 @@ pub fn plan(zone: &Zone, stored: Vec<Recordset>, served: &Served, now: Timestamp
             continue;
         }
         let base = before.clone().unwrap_or_else(|| Recordset {
-            managed: set.is_of_child || served.is_secondary,
+            managed: (set.is_of_child && delegates) || served.is_secondary,
             ..Recordset::empty(RecordsetId::made_at(now), zone, set.name.clone(), set.kind, now)
         });
         writes.push(Write {

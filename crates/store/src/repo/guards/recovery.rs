@@ -23,6 +23,8 @@ use crate::value::args;
 const MARK: &str = "(SELECT COALESCE(MAX(mark), 0) FROM (SELECT MAX(feed_at) AS mark FROM zones \
     UNION ALL SELECT MAX(position) FROM ledger UNION ALL SELECT lowest FROM database_mark) marks)";
 
+/// The columns that [`read_gap`] decodes.
+const GAP: &str = "g.kept_mark, g.next_mark, g.noticed_at, g.is_deliberate, g.is_recovered, g.edit_id";
 /// While the feed is ahead of the clock it counts by one, and other hosts may have read a little further.
 const MIN_GAP: i64 = 1_000_000;
 
@@ -30,6 +32,7 @@ const MIN_GAP: i64 = 1_000_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap {
     pub kept_mark: i64,
+    next_mark: i64,
     pub noticed_at: Timestamp,
     /// A person has asked to go back, so no zone is recovered.
     pub is_deliberate: bool,
@@ -89,14 +92,14 @@ pub async fn record_gap(tx: &mut dyn Tx, read: i64, now: Timestamp) -> Result<()
 
 /// The gap in which a mark lies.
 pub async fn gap_of(tx: &mut dyn Tx, mark: i64) -> Result<Option<Gap>, StoreError> {
-    let sql = "SELECT kept_mark, noticed_at, is_deliberate, is_recovered, edit_id FROM database_gaps \
-               WHERE kept_mark < $1 AND next_mark > $1";
+    let sql = format!("SELECT {GAP} FROM database_gaps g WHERE kept_mark < $1 AND next_mark > $1");
     tx.row(sql, args![mark]).await?.map(|mut row| read_gap(&mut row)).transpose()
 }
 
 fn read_gap(row: &mut Row) -> Result<Gap, StoreError> {
     Ok(Gap {
         kept_mark: row.int("kept_mark")?,
+        next_mark: row.int("next_mark")?,
         noticed_at: row.time("noticed_at")?,
         is_deliberate: row.bool("is_deliberate")?,
         is_recovered: row.bool("is_recovered")?,
@@ -115,35 +118,41 @@ pub async fn stored(tx: &mut dyn Tx, gap: &Gap, served: &Served) -> Result<Store
     let sql = "SELECT serial, published_generation, feed_at, deleted <> '0' OR action = 'DELETE' AS is_deleted \
                FROM zones WHERE id = $1";
     let Some(mut row) = tx.row(sql, args![served.id]).await? else {
-        let same_name = zones::by_name(tx, &served.name).await?;
-        let Some(other) = same_name.iter().find(|zone| zone.pool_id == served.pool_id) else {
-            return Ok(Stored::Absent);
-        };
-        let is_newer = other.created_at >= gap.noticed_at || is_edited(tx, gap, other.id).await?;
-        return Ok(if is_newer { Stored::Edited } else { Stored::Absent });
+        return Ok(if has_newer_namesake(tx, gap, served).await? { Stored::Edited } else { Stored::Absent });
     };
-    let is_untouched = row.int("feed_at")? <= gap.kept_mark;
-    let serial = Serial::new(row.number("serial")?);
+    // Recording the gap has lifted the zone that was changed last.
+    let position = row.int("feed_at")?;
+    let is_untouched = position <= gap.kept_mark || position == gap.next_mark;
+    let is_deleted = row.bool("is_deleted")?;
+    let has_serial = Serial::new(row.number("serial")?).is_at_least(served.serial);
+    let has_generation = row.generation("published_generation")? >= served.generation;
     let is_current = match is_untouched {
         // Only its master gives a secondary zone its serials.
-        _ if served.is_secondary => serial.is_at_least(served.serial),
+        _ if served.is_secondary && !is_deleted => has_serial,
         // A dump from before an earlier restore can have a higher generation, but not a later serial.
-        true => {
-            row.generation("published_generation")? >= served.generation && serial.is_at_least(served.serial)
-        }
+        true => has_generation && has_serial,
         false => has_version(tx, served.id, served.serial, served.generation).await?,
     };
     Ok(if is_current {
         Stored::Current
-    } else if row.bool("is_deleted")? && !is_untouched {
+    } else if is_deleted && !is_untouched {
         Stored::Deleted
-    } else if is_edited(tx, gap, served.id).await? {
+    } else if is_edited(tx, gap, served.id).await? || has_newer_namesake(tx, gap, served).await? {
         Stored::Edited
     } else if is_untouched {
         Stored::Older
     } else {
         Stored::Republished
     })
+}
+
+/// True if another zone has the name in that pool, and was created or changed since the gap was noticed.
+async fn has_newer_namesake(tx: &mut dyn Tx, gap: &Gap, served: &Served) -> Result<bool, StoreError> {
+    let same_name = zones::by_name(tx, &served.name).await?;
+    match same_name.iter().find(|zone| zone.pool_id == served.pool_id && zone.id != served.id) {
+        Some(other) => Ok(other.created_at >= gap.noticed_at || is_edited(tx, gap, other.id).await?),
+        None => Ok(false),
+    }
 }
 
 async fn has_version(
@@ -230,7 +239,7 @@ pub async fn count_open(tx: &mut dyn Tx) -> Result<HashMap<String, u64>, StoreEr
 /// Up to `limit` open entries with this outcome, those of the latest gap first.
 pub async fn open(tx: &mut dyn Tx, outcome: Outcome, limit: u32) -> Result<Vec<Recovered>, StoreError> {
     let sql = format!(
-        "SELECT r.name, r.host, r.reason, g.kept_mark, g.noticed_at, g.is_deliberate, g.is_recovered, g.edit_id {OPEN} \
+        "SELECT r.name, r.host, r.reason, {GAP} {OPEN} \
          AND r.outcome = $1 ORDER BY g.kept_mark DESC, r.name LIMIT $2"
     );
     let read = |mut row: Row| {
@@ -249,7 +258,7 @@ pub async fn open(tx: &mut dyn Tx, outcome: Outcome, limit: u32) -> Result<Vec<R
 /// The newest open saved version of a zone of this name, with its gap and its host.
 pub async fn saved(tx: &mut dyn Tx, name: &Name) -> Result<Option<(Gap, String, Served)>, StoreError> {
     let sql = format!(
-        "SELECT r.saved, r.host, g.kept_mark, g.noticed_at, g.is_deliberate, g.is_recovered, g.edit_id {OPEN} \
+        "SELECT r.saved, r.host, {GAP} {OPEN} \
          AND r.outcome = 'saved' AND LOWER(r.name) = LOWER($1) ORDER BY g.kept_mark DESC LIMIT 1"
     );
     let read = |mut row: Row| Ok((read_gap(&mut row)?, row.text("host")?, row.json("saved")?));
