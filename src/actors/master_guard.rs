@@ -18,7 +18,7 @@ pub(crate) const ALLOW_MASTERS: &str = "worker.xfr.allow_masters";
 /// As a value of `allow_masters`, this means the same as leaving it out.
 pub(crate) const OUTSIDE_MASTERS: [&str; 2] = ["0.0.0.0/0", "::/0"];
 
-/// Finds the deployment's own addresses, for a [`MasterRule`].
+/// Finds the deployment's own addresses, for a `MasterRule`.
 #[derive(Debug)]
 pub struct MasterGuard {
     listed: Option<Vec<Network>>,

@@ -1,4 +1,4 @@
-//! The six services, which run as actors: [`api`], [`central`], [`mdns`], [`producer`], [`sink`] and [`worker`].
+//! The six services, which run as actors: `api`, [`central`], `mdns`, `producer`, [`sink`] and [`worker`].
 //!
 //! Paths are below `src/`. `docs/internals/tour.md` follows one request through the services.
 //!

@@ -19,7 +19,7 @@ pub trait Visit {
     fn message<M: Message>(&mut self);
 }
 
-/// Declares the messages of a service. See the [module documentation](crate::transport::table).
+/// Declares the messages of a service. The header of its source file has the syntax.
 #[macro_export]
 macro_rules! rpcs {
     (

@@ -2,6 +2,7 @@
 //!
 //! Invariants: the result of [`Settings::from_tree`] is complete and consistent, so consumers do not validate it
 //! again. Every key has a default, so an empty configuration is valid.
+#![allow(rustdoc::private_intra_doc_links, reason = "this crate is internal, so its readers have the source")]
 
 mod access;
 mod api;

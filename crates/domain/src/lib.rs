@@ -1,6 +1,7 @@
 //! Domain types and rules: names, record data, zones, serials and policy.
 //!
 //! Invariants: no clock, no I/O and no randomness except for new ids, keys and signatures; no imports from higher layers.
+#![allow(rustdoc::private_intra_doc_links, reason = "this crate is internal, so its readers have the source")]
 
 pub mod auth;
 pub mod dns;

@@ -2,6 +2,7 @@
 //! the APIs of name servers.
 //!
 //! Responses are limited in size and time. Errors never include request or response bodies, which may contain secrets.
+#![allow(rustdoc::private_intra_doc_links, reason = "this crate is internal, so its readers have the source")]
 
 pub mod http;
 pub mod keystone;

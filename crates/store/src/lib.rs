@@ -4,6 +4,7 @@
 //! - When `transact` returns `Ok`, the work is durable and was committed exactly once.
 //! - The closure passed to `transact` must only run SQL, because it is rerun after a conflict.
 //! - `read` sees a single snapshot.
+#![allow(rustdoc::private_intra_doc_links, reason = "this crate is internal, so its readers have the source")]
 
 mod backup;
 pub mod bulk;

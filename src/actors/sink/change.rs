@@ -118,7 +118,7 @@ impl Change {
         }
     }
 
-    /// Adds a record of one of the [`RECORD_TYPES`](ordain_domain::sink::RECORD_TYPES). If the template yields no name
+    /// Adds a record of type A, AAAA, CNAME, PTR, SSHFP or TXT. If the template yields no name
     /// in the zone, the record is left out and the event is also dead-lettered.
     pub fn add_record(
         &mut self,

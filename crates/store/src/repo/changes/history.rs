@@ -32,7 +32,7 @@ struct Publish {
     at: Timestamp,
 }
 
-/// Like [`find`], unless the page would take too much memory. Then it returns how many of its changes fit: at least one.
+/// Returns a page of changes, unless it would take too much memory. Then it returns how many of its changes fit: at least one.
 /// A change that is larger than a whole page is shortened.
 pub async fn find_if_small(
     tx: &mut dyn Tx,

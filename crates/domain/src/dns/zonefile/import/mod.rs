@@ -54,7 +54,7 @@ pub struct Rules {
     pub children: Vec<Name>,
     /// The name servers that replace the file's own, the primary first. Empty if they are not known.
     pub servers: Vec<Name>,
-    /// The report lists all its findings, and not only the first [`super::MAX_FINDINGS`].
+    /// The report lists all its findings, and not only the first `MAX_FINDINGS`.
     pub lists_all: bool,
     /// The zone has records that the file lacks, so a target that is not in the file is no mistake.
     pub is_partial: bool,
