@@ -38,7 +38,7 @@ use super::storage::log::Log;
 use super::storage::snapshot::SnapshotFile;
 use super::storage::wal::JournalError;
 use super::timing::Timing;
-use super::types::{self, NodeId, Peer};
+use super::types::{self, LogId, NodeId, Peer};
 use super::version_upgrade;
 use crate::command::{Command, Entry};
 use crate::index_waiters::IndexWaiters;
@@ -140,7 +140,12 @@ impl Node {
         }
         // Power was lost after the leader's snapshot was written, and before the entries that it replaces were removed.
         // openraft takes a log with such entries for corrupt.
-        if let Some(applied) = machine.applied().filter(|applied| summary.last < Some(*applied)) {
+        let is_replaced = |applied: &LogId| {
+            summary
+                .last
+                .is_none_or(|last| last < *applied || (last != *applied && last.index <= applied.index))
+        };
+        if let Some(applied) = machine.applied().filter(is_replaced) {
             log.purge(applied).await.map_err(failed)?;
         }
         let (id, ledger, since) = (log.node(), machine.ledger().clone(), machine.since_snapshot());

@@ -24,6 +24,8 @@ enum Attempt {
     Done(BatchReply),
     /// Not committed; retry shortly.
     Retry(String),
+    /// A new leader has replaced this node's log, and may have committed the entry; retry shortly.
+    Discarded,
     /// The leader is unavailable, possibly for long; retry with backoff.
     BackOff(String),
     Failed(CoordError),
@@ -32,23 +34,28 @@ enum Attempt {
 impl Commit for Node {
     async fn commit(&self, batch: Batch, deadline: Instant) -> Result<BatchReply, CoordError> {
         let mut backoff = BACKOFF;
+        let mut may_be_committed = false;
         loop {
             let attempt = match self.leader() {
                 Some((id, _)) if id == self.id => self.commit_locally(batch.clone(), deadline).await,
                 Some((id, peer)) => self.forward_to_leader(id, &peer, batch.clone(), deadline).await,
                 None => Attempt::Retry("no leader is known".to_owned()),
             };
+            may_be_committed |= matches!(attempt, Attempt::Discarded);
+            let give_up =
+                |reason: String| if may_be_committed { unknown(reason) } else { unavailable(reason) };
             match attempt {
                 Attempt::Done(answer) => return Ok(answer),
+                Attempt::Failed(error) if may_be_committed => return Err(unknown(error.to_string())),
                 Attempt::Failed(error) => return Err(error),
                 Attempt::Retry(reason) if Instant::now() + RETRY_INTERVAL >= deadline => {
-                    return Err(unavailable(reason));
+                    return Err(give_up(reason));
                 }
-                Attempt::Retry(_) => sleep(RETRY_INTERVAL).await,
+                Attempt::Retry(_) | Attempt::Discarded => sleep(RETRY_INTERVAL).await,
                 Attempt::BackOff(reason) => {
                     let delay = backoff.next_delay();
                     if Instant::now() + delay >= deadline {
-                        return Err(unavailable(reason));
+                        return Err(give_up(reason));
                     }
                     sleep(delay).await;
                 }
@@ -78,11 +85,12 @@ impl Node {
         }
         match timeout_at(deadline, self.raft.client_write(batch)).await {
             Ok(Ok(written)) => Attempt::Done(written.data),
-            // The entry was rejected, or superseded by a new leader. In the second case it may still commit, but only
-            // before the retry: both are in one log, and the caller sees only the later reply.
-            Ok(Err(RaftError::APIError(
-                ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
-            ))) => Attempt::Retry("not the leader".to_owned()),
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
+                Attempt::Retry("not the leader".to_owned())
+            }
+            // The entry may still commit, but only before the retry: both are in one log, and the caller sees only the
+            // later reply.
+            Ok(Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)))) => Attempt::Discarded,
             Ok(Err(error)) => Attempt::Failed(unknown(error.to_string())),
             Err(_) => Attempt::Failed(unknown("not committed in time")),
         }

@@ -81,11 +81,9 @@ impl Node {
         edit: impl FnOnce(&mut BTreeSet<NodeId>),
     ) -> Result<(), OperateError> {
         let _guard = self.membership_lock.lock().await;
-        let now = self
-            .raft
-            .with_raft_state(|state| state.membership_state.effective().clone())
-            .await
-            .map_err(failed)?;
+        // openraft answers nothing while it waits for a stalled disk.
+        let read = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
+        let now = timeout(self.timing.limit, read).await.map_err(failed)?.map_err(failed)?;
         let [voters] = now.membership().get_joint_config().as_slice() else {
             return Err(failed("an earlier membership change is still in progress"));
         };
