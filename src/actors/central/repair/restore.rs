@@ -51,13 +51,18 @@ pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Res
             let found = identity::get(tx).await?;
             let is_first = identity::record(tx, &found, now).await? && found.is_restored();
             recovery::lock(tx).await?;
-            if is_first || recovery::compare(tx, mark).await?.is_some_and(|(own, _)| own < mark) {
+            let is_new = is_first || recovery::compare(tx, mark).await?.is_some_and(|(own, _)| own < mark);
+            if is_new {
                 begin_checks(tx, mark, found.is_fail_over(), now).await?;
             }
-            recovery::gap_of(tx, mark).await
+            Ok::<_, StoreError>((is_new, recovery::gap_of(tx, mark).await?))
         })
     });
-    noticed.await
+    let (is_new, gap) = noticed.await?;
+    if is_new {
+        tracing::warn!("the database was restored or failed over, and lacks changes that this host has read");
+    }
+    Ok(gap)
 }
 
 /// Records the gap, which reaches at least to `lost_mark`, and has every zone compared with its name servers.
