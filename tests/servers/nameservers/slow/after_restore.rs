@@ -110,6 +110,10 @@ mod postgres {
 
         parts.iter_mut().for_each(Part::stop);
         run("pg_restore", &["--clean", "--dbname", &url, &dump]);
+        // As after `ordain db restore`. Otherwise the hosts would recover the changes, and leave the audit nothing.
+        let on_purpose = "INSERT INTO database_mark (id, lowest, goes_back) VALUES (1, 0, TRUE) \
+                          ON CONFLICT (id) DO UPDATE SET goes_back = TRUE";
+        run("psql", &["--dbname", &url, "--command", on_purpose]);
         parts.iter_mut().for_each(Part::start_again);
         parts.iter_mut().for_each(Part::until_ready);
         until_async("the round to begin", async || lost().await < CHANGED).await;
