@@ -53,7 +53,8 @@ def from_cargo_output(messages: list[Json], metadata: Json) -> Build:
     arguments = []
     for name, library in libraries.items():
         arguments += ["--extern", f"{name}={library}"]
-    for folder in sorted({library.parent for library in libraries.values()}):
+    # Cargo gives each package a folder of its own.
+    for folder in sorted({Path(file).parent for artifact in artifacts for file in artifact["filenames"]}):
         arguments += ["-L", f"dependency={folder}"]
 
     binary = next(artifact["executable"] for artifact in artifacts if artifact["executable"])
