@@ -25,7 +25,7 @@ export function delegationTests() {
 
   test('the server’s advice names the console’s controls in place of commands', async () => {
     // The sentences come from the server's source, so that this test fails if one is reworded there.
-    const source = readFileSync(new URL('../../../src/domain/zone/parent/mod.rs', import.meta.url), 'utf8');
+    const source = readFileSync(new URL('../../../crates/domain/src/zone/parent/mod.rs', import.meta.url), 'utf8');
     const faults = source.match(/[^"\n]*`ordain zone (ns|dnssec show) [^"\n]*/g);
     await open(server, `${await server.zone('advice.example.')}/settings`, async (page) => {
       await shows(page, 'The parent zone was not asked');
