@@ -13,7 +13,7 @@ const offers = (page, ...names) => eventually(async () => assert.deepEqual(await
 export function tokenTests() {
   let server;
   before(async () => {
-    server = await Server.serve('auth.strategy = "token"');
+    server = await Server.serve('auth.strategy = "token"\ncentral.quotas.zones = 20');
     server.headers = { 'X-Auth-Token': await server.token('owner', 'web', 'member') };
   });
   after(() => server.stop());
