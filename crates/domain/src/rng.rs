@@ -92,6 +92,7 @@ pub mod seeded {
 }
 
 #[cfg(test)]
+#[cfg(feature = "testing")]
 mod tests {
     use super::*;
 
