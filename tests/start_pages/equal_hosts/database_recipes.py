@@ -20,7 +20,6 @@ BACKUP_REFERENCE = "docs/reference/backups.md"
 STANDBY = "docs/standby.md"
 PATRONI = "docs/postgresql.md"
 MAX_STANDBY_COMMANDS = 15
-LOST_ZONES = "lost zones"
 # After a minute, a host that alone lacked the database would have stopped answering.
 OUTAGE = 60
 
@@ -58,16 +57,6 @@ def exchange_databases(clients: Clients, database: str) -> None:
     as_postgres(clients.site, clients.site.text(BACKUP, "Restore"))
 
 
-def await_lost_zone(site: Site, zone: str) -> None:
-    def check(host: str) -> None:
-        findings = json.loads(site.run(host, "ordain status --json || true"))["findings"]
-        lost = [finding for finding in findings if finding["check"] == LOST_ZONES]
-        require(zone.rstrip(".") in json.dumps(lost), f"{host} does not report {zone} as lost: {findings}")
-
-    for host in THREE:
-        until(lambda host=host: check(host))
-
-
 def restore_once(clients: Clients, database: str, number: int) -> None:
     """The dump lacks a zone and a record, and has a zone that is deleted afterwards."""
     site, new, deleted, late = clients.site, f"new{number}.test.", f"deleted{number}.test.", f"late{number}.{ZONE}"
@@ -80,10 +69,8 @@ def restore_once(clients: Clients, database: str, number: int) -> None:
     clients.command("ns1", f"zone delete {deleted} --yes --wait")
     as_postgres(site, site.text(BACKUP, "Test a dump"))
     exchange_databases(clients, database)
-    await_lost_zone(site, new)
-    site.follow("ns2", BACKUP, "Restore", 2)
-    until(lambda: require_served(THREE, "A", [f"www.{new}", f"www.{deleted}"], ADDRESS))
-    until(lambda: require_served(THREE, "A", [late]))
+    until(lambda: require_served(THREE, "A", [f"www.{deleted}"], ADDRESS))
+    until(lambda: require_served(THREE, "A", [late, f"www.{new}"]))
     guide.await_ok(site)
 
 

@@ -144,10 +144,6 @@ impl CopyFile {
         Ok(self.connection.pragma_update(None, "synchronous", "OFF")?)
     }
 
-    pub(super) fn folder(&self) -> &Path {
-        &self.folder
-    }
-
     fn write(
         &mut self,
         work: impl FnOnce(&Transaction<'_>) -> Result<(), CopyError>,

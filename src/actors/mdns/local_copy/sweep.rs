@@ -2,7 +2,6 @@
 //!
 //! Invariants:
 //! - Every read checks in its own transaction that the database is the followed one, and is not half restored.
-//! - A zone that the database lacks without a trace of its deletion is saved as a zone file before it leaves the copy.
 //! - A zone that cannot be read keeps no other zone out of the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +16,7 @@ use ordain_store::{StoreError, Tx};
 use thiserror::Error;
 
 use super::row::{Entry, Header, Row};
-use super::{CopyError, LocalCopy, zone_files};
+use super::{CopyError, LocalCopy};
 use crate::actors::mdns::build::{build_zone, read_zone};
 use crate::actors::mdns::changed_zones::Change;
 use crate::actors::mdns::load::{MAX_BATCH_SIZE, MAX_BATCHED_RECORDSETS};
@@ -65,7 +64,7 @@ impl Comparison<'_> {
         Ok(end)
     }
 
-    /// Stores the projects and aliases of these zones, which memory lacks. A lost zone keeps those that it has.
+    /// Stores the projects and aliases of these zones, which memory lacks.
     pub(super) async fn write_comments(self, ids: &[ZoneId]) -> Result<(), WriteError> {
         if ids.is_empty() {
             return Ok(());
@@ -78,19 +77,6 @@ impl Comparison<'_> {
     pub(super) async fn compare(self, ids: &[ZoneId], stored: Vec<Header>) -> Result<(), WriteError> {
         let found = self.read(|tx| Box::pin(zone_states::of(tx, ids))).await?;
         self.reconcile(stored, found, false).await
-    }
-
-    /// Those of these zones that are in the file and not in the database.
-    pub(super) async fn lost(self, ids: BTreeSet<ZoneId>) -> Result<BTreeSet<ZoneId>, WriteError> {
-        if ids.is_empty() {
-            return Ok(ids);
-        }
-        let mut lost = BTreeSet::from_iter(self.copy.headers(ids).await?.into_keys());
-        let stored = Vec::from_iter(lost.iter().copied());
-        for zone in self.read(|tx| Box::pin(zone_states::of(tx, &stored))).await? {
-            lost.remove(&zone.id);
-        }
-        Ok(lost)
     }
 
     async fn reconcile(
@@ -121,13 +107,11 @@ impl Comparison<'_> {
                 None => drop(to_read.insert(new.id, (new, old.is_some()))),
             }
         }
-        let default_pool = self.copy.loader.zone_table().filter().visibility().default_pool();
-        let lost = Vec::from_iter(stored.into_keys());
-        let written = self.copy.with_file(move |file| {
-            zone_files::save_lost(file, &lost, default_pool)?;
-            file.put_zones(&rows, &[removed, lost].concat())
-        });
-        written.await?;
+        for lost in stored.into_values() {
+            tracing::info!(zone = %lost.name, "removing a zone that the database lacks from the local copy");
+            removed.push(lost.id);
+        }
+        self.copy.with_file(move |file| file.put_zones(&rows, &removed)).await?;
         self.copy.write_from_memory(in_memory, Vec::new()).await?;
         self.write_from_database(to_read).await
     }

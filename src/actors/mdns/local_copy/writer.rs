@@ -9,18 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain_domain::dns::name::Name;
 use ordain_domain::dns::tsig_key::TsigKey;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::service::problems::finding::Finding;
-use ordain_domain::service::problems::local_copy::{self, Caveat};
+use ordain_domain::service::problems::local_copy;
 use ordain_domain::zone::refresh_due;
 use ordain_store::repo::refreshes;
 use tokio::time::Instant;
 
 use super::file::{Confirmed, State};
 use super::sweep::{Comparison, WriteError};
-use super::{CopyError, FILE_NAME, KEYS_CONTEXT, LocalCopy, zone_files};
+use super::{CopyError, FILE_NAME, KEYS_CONTEXT, LocalCopy};
 use crate::actors::mdns::changed_zones::{Change, Changes};
 use crate::actors::reconcile::Next;
 
@@ -48,7 +47,6 @@ pub(crate) struct Writer {
     failure: Option<CopyError>,
     /// Why and when the file was last replaced.
     rebuilt: Option<(String, Instant)>,
-    lost: Vec<(Name, Option<Caveat>)>,
 }
 
 /// What has been done since the file was opened.
@@ -74,15 +72,7 @@ struct Sweep {
 impl Writer {
     pub(crate) fn new(copy: Arc<LocalCopy>, heartbeat_interval: Duration) -> Self {
         let interval = heartbeat_interval / 2;
-        Self {
-            copy,
-            interval,
-            due: Changes::default(),
-            progress: None,
-            failure: None,
-            rebuilt: None,
-            lost: Vec::new(),
-        }
+        Self { copy, interval, due: Changes::default(), progress: None, failure: None, rebuilt: None }
     }
 
     /// Runs one pass. Failures of the file become [`Self::findings`], and the probe reports those of the database.
@@ -128,18 +118,14 @@ impl Writer {
     }
 
     pub(crate) fn findings(&self) -> Vec<Finding> {
-        let folder = &self.copy.place.folder;
-        let file = folder.join(FILE_NAME);
+        let file = self.copy.place.folder.join(FILE_NAME);
         let rebuilt = self.rebuilt.as_ref().filter(|(_, at)| at.elapsed() < REPORT_TIME);
         let problem = match &self.failure {
             Some(error) => Some(local_copy::failure_finding(&file, &error.to_string())),
             None if self.copy.stored.lock().damage.is_some() => Some(local_copy::damage_finding()),
             None => rebuilt.map(|(reason, _)| local_copy::rebuilt_finding(&file, reason)),
         };
-        problem
-            .into_iter()
-            .chain(local_copy::lost_finding(&folder.join(zone_files::LOST_ZONES), &self.lost))
-            .collect()
+        Vec::from_iter(problem)
     }
 
     async fn write(&mut self, has_database: bool) -> Result<(), WriteError> {
@@ -150,13 +136,23 @@ impl Writer {
         if has_database && (self.progress.is_none() || is_damaged) {
             self.open().await?;
         }
+        let owner = copy.stored.lock().state.deployment.clone();
+        if self.progress.is_some() && !owner.is_empty() && owner != deployment {
+            self.progress = None;
+            if has_database {
+                // No recovery reads the zones of another deployment, so the file may have their only version.
+                tracing::warn!(
+                    "the database has another id; keeping the old local copy as {FILE_NAME}.former"
+                );
+                copy.create().await?;
+                self.progress = Some(Progress::default());
+            }
+        }
         let Some(progress) = &mut self.progress else { return Ok(()) };
         let database = has_database.then_some(Comparison { copy: &copy, deployment: &deployment });
 
         let old = copy.stored.lock().state.clone();
-        let is_replaced = old.deployment != deployment;
-        let is_restored = progress.rounds().is_some_and(|rounds| *rounds != followed.rounds);
-        if is_replaced || is_restored {
+        if progress.rounds().is_some_and(|rounds| *rounds != followed.rounds) {
             progress.sweep = None;
             progress.swept = None;
         }
@@ -170,7 +166,7 @@ impl Writer {
             pools: copy.loader.zone_table().filter().visibility().pools().to_vec(),
             // The addresses are read a moment after the start.
             servers: if servers.is_empty() { old.servers } else { servers },
-            confirmed: old.confirmed.filter(|_| !is_replaced),
+            confirmed: old.confirmed,
         };
         put_state(&copy, &state).await?;
         progress.write_keys(&copy).await?;
@@ -191,7 +187,6 @@ impl Writer {
             state.confirmed = Some(followed);
             put_state(&copy, &state).await?;
             progress.confirmed = Some(Instant::now());
-            self.lost = copy.with_file(|file| zone_files::still_lost(file)).await?;
             self.failure = None;
         }
         Ok(())
@@ -349,14 +344,10 @@ impl Progress {
             return Ok(());
         }
         let contacts = database.read(|tx| Box::pin(refreshes::all_contacts(tx))).await?;
-        let mut expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
+        let expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
             Some((id, contact.at?.plus(refresh_due::expire(contact.timers, Duration::ZERO))))
         }));
         let old = copy.stored.lock().expiries.clone();
-        let lost =
-            database.lost(old.keys().filter(|id| !expiries.contains_key(id)).copied().collect()).await?;
-        // A lost zone keeps its expiry while it is in the file, because that marks it as secondary when it is saved.
-        expiries.extend(old.iter().filter(|(id, _)| lost.contains(id)));
         let ids = BTreeSet::from_iter(old.keys().chain(expiries.keys()));
         let changed = ids.into_iter().filter(|id| old.get(id) != expiries.get(id));
         let changes = Vec::from_iter(changed.map(|id| (*id, expiries.get(id).copied())));

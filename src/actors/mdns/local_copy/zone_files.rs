@@ -1,11 +1,9 @@
-//! Writes zones of the copy as files for `ordain zone import`: all of them, or those that the database has lost. All
-//! functions block.
+//! Writes the zones of the copy as files for `ordain zone import`. All functions block.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs::File;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::{Path, PathBuf};
+use std::io::Write as _;
+use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use ordain_domain::dns::name::Name;
@@ -23,16 +21,12 @@ use super::file::{CopyError, CopyFile};
 use crate::dns::wire::kind;
 use crate::dns::zone::ZoneData;
 
-/// The folder of the lost zones, beside the copy.
-pub(super) const LOST_ZONES: &str = "lost-zones";
 const EXTENSION: &str = "zone";
 /// `*.zone` must not match a secondary zone, which an import would turn into a primary one.
 const SECONDARY_EXTENSION: &str = "secondary";
 /// Longer names do not fit into a file name.
 const MAX_NAME_LENGTH: usize = 240;
 const PAGE_SIZE: u32 = 1000;
-/// One check of the lost zones examines at most this many files.
-const MAX_EXAMINED: usize = 1000;
 
 /// The result of [`export`].
 #[derive(Debug, Default)]
@@ -75,54 +69,6 @@ pub(crate) fn export(
     }
 }
 
-/// Saves zones that the database lacks, so that they can leave the copy.
-pub(super) fn save_lost(file: &CopyFile, ids: &[ZoneId], default_pool: PoolId) -> Result<(), CopyError> {
-    if ids.is_empty() {
-        return Ok(());
-    }
-    let secondaries = file.expiries()?;
-    for id in ids {
-        let Some(zone) = file.zone(*id, false)? else { continue };
-        let path =
-            save(file, &zone, caveat_of(&zone, &secondaries), &file.folder().join(LOST_ZONES), default_pool)?;
-        for synced in path.ancestors().take(2) {
-            File::open(synced)?.sync_all()?;
-        }
-        tracing::warn!(zone = %zone.version().origin, file = %path.display(), "saved a zone that the database has lost");
-    }
-    Ok(())
-}
-
-/// The saved zones that are still lost. The file of a zone that exists again gets the extension `old`.
-pub(super) fn still_lost(file: &CopyFile) -> Result<Vec<(Name, Option<Caveat>)>, CopyError> {
-    let list = |folder: &Path| folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
-    let paths = list(&file.folder().join(LOST_ZONES)).flat_map(|path| list(&path).chain([path]));
-    let paths = paths.filter(|path| {
-        path.extension().is_some_and(|found| found == EXTENSION || found == SECONDARY_EXTENSION)
-    });
-    let mut names = Vec::new();
-    for path in paths.take(MAX_EXAMINED) {
-        let Some((name, caveat)) = read_head(&path) else { continue };
-        let pool =
-            path.parent().and_then(Path::file_name).and_then(|pool| pool.to_str()?.parse::<PoolId>().ok());
-        if file.named(&name)?.iter().any(|header| pool.is_none_or(|pool| pool == header.entry.pool_id)) {
-            std::fs::rename(&path, path.with_extension("old"))?;
-        } else {
-            names.push((name, caveat));
-        }
-    }
-    names.sort_by_key(|(name, _)| name.key());
-    Ok(names)
-}
-
-fn read_head(path: &Path) -> Option<(Name, Option<Caveat>)> {
-    let mut lines = BufReader::new(File::open(path).ok()?).lines().map_while(Result::ok);
-    let first_line = lines.next()?;
-    let caveat = Caveat::ALL.into_iter().find(|caveat| first_line == comment(*caveat));
-    let origin = if caveat.is_some() { lines.next()? } else { first_line };
-    Some((Name::parse(origin.strip_prefix("$ORIGIN ")?).ok()?, caveat))
-}
-
 fn caveat_of(zone: &ZoneData, secondaries: &BTreeMap<ZoneId, Timestamp>) -> Option<Caveat> {
     if secondaries.contains_key(&zone.version().id) {
         return Some(Caveat::Secondary);
@@ -130,18 +76,14 @@ fn caveat_of(zone: &ZoneData, secondaries: &BTreeMap<ZoneId, Timestamp>) -> Opti
     zone.nodes().any(|node| node.set(kind::RRSIG).is_some()).then_some(Caveat::Signed)
 }
 
-fn comment(caveat: Caveat) -> String {
-    format!("; {}", caveat.advice())
-}
-
-/// Writes one zone, and returns its path. Zones of other pools than the default go into a folder for each pool.
+/// Writes one zone. Zones of other pools than the default go into a folder for each pool.
 fn save(
     copy: &CopyFile,
     zone: &ZoneData,
     caveat: Option<Caveat>,
     target: &Path,
     default_pool: PoolId,
-) -> Result<PathBuf, CopyError> {
+) -> Result<(), CopyError> {
     let version = zone.version();
     let mut folder = target.to_owned();
     if version.pool_id != default_pool {
@@ -161,15 +103,14 @@ fn save(
         std::fs::create_dir_all(&folder)?;
         let mut file = NamedTempFile::new_in(&folder)?;
         if let Some(caveat) = caveat {
-            writeln!(file, "{}", comment(caveat))?;
+            writeln!(file, "; {}", caveat.advice())?;
         }
         file.write_all(text.as_bytes())?;
         file.write_all(comments.as_bytes())?;
         file.persist(&path)?;
         Ok::<_, std::io::Error>(())
     };
-    write().map_err(|error| CopyError::Unavailable(format!("cannot write {}: {error}", path.display())))?;
-    Ok(path)
+    write().map_err(|error| CopyError::Unavailable(format!("cannot write {}: {error}", path.display())))
 }
 
 /// The zone without what its signer has added, the SOA record first.

@@ -7,17 +7,18 @@ use ordain_domain::dns::tsig_key::TsigScope;
 use ordain_domain::service::guards::fitness::{Permissions, Reason};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::local_copy::damage_finding;
-use ordain_domain::zone::alias::PLACEHOLDER;
 use ordain_store::Vault;
 use ordain_store::repo::admin::deployment;
-use ordain_store::repo::{aliases, refreshes};
+use ordain_store::repo::refreshes;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
 use super::transfers::{SECRET, signed_query};
 use super::*;
-use crate::actors::mdns::local_copy::{CopyError, FILE_NAME, Writer, export};
+use crate::actors::mdns::local_copy::{CopyError, FILE_NAME, Writer};
 use crate::actors::reconcile::Next;
+
+mod export;
 
 const DEPLOYMENT: &str = "one";
 
@@ -320,6 +321,20 @@ async fn file_of_another_deployment_is_not_served() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn move_to_another_deployment_keeps_the_old_file() {
+    let site = Site::new().await;
+    site.fx.create("example.org.", 1).await;
+    let mut process = site.start().await;
+    let old = std::fs::read(site.file()).unwrap();
+    site.run("DELETE FROM zones").await;
+    site.fx.create("example.net.", 1).await;
+    site.fx.store.transact(|tx| Box::pin(deployment::set_id(tx, "other"))).await.unwrap();
+    process.follow().await;
+    assert!(std::fs::read(site.file().with_extension("db.former")).unwrap() == old);
+    assert!(process.copy.state().is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn transfer_is_never_older_than_the_announced_serial() {
     let mut site = Site::new().await;
     site.settings.mdns.answer_queries = false;
@@ -348,98 +363,13 @@ async fn unwritable_folder_costs_only_the_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_zone_is_saved_and_reported_until_it_exists_again() {
-    const TEXT: &str = "$ORIGIN example.org.\n$TTL 3600\n\n\
-        example.org. IN SOA ns.example.org. admin.example.org. 1 1 2 3 4\nw0.example.org. IN A 192.0.2.1\n";
+async fn zone_that_a_usable_database_lacks_leaves_the_copy() {
     let site = Site::new().await;
     site.fx.create("example.org.", 1).await;
-    site.fx.create("0/26.2.0.192.in-addr.arpa.", 1).await;
     drop(site.start().await);
-    let target = site.folder.path().join("export");
-    assert_eq!(export(site.folder.path(), &target, PoolId::DEFAULT).unwrap().unwrap().written, 2);
-    assert_eq!(std::fs::read_to_string(target.join("example.org.zone")).unwrap(), TEXT);
-    assert_eq!(target.read_dir().unwrap().count(), 2);
-
-    site.run("DELETE FROM zones WHERE name = 'example.org.'").await;
-    let mut process = site.start().await;
-    let findings = process.writer.findings();
-    assert!(matches!(&findings[..], [only] if only.problem.ends_with(": example.org.")), "{findings:?}");
-    let saved = site.folder.path().join("lost-zones/example.org.zone");
-    assert_eq!(std::fs::read_to_string(&saved).unwrap(), TEXT);
+    site.run("DELETE FROM zones").await;
+    assert_eq!(site.start().await.problems(), []);
     assert_eq!(site.start_without_database().await.addresses("w0.example.org.").await, "Refused");
-
-    site.fx.create("example.org.", 0).await;
-    process.follow().await;
-    assert_eq!(process.problems(), []);
-    assert_eq!(std::fs::read_to_string(saved.with_extension("old")).unwrap(), TEXT);
-}
-
-#[tokio::test(start_paused = true)]
-async fn lost_zone_keeps_its_project_and_aliases() {
-    const END: &str = "w0.example.org. IN A 192.0.2.1\n; ordain-alias: w0.example.org. IN ALIAS app.example.net.\n\
-        ; ordain-alias: w1.example.org. IN ALIAS app.example.net.\n; ordain-project: shop\n";
-    for is_found_by_sweep in [true, false] {
-        let site = Site::new().await;
-        let running = if is_found_by_sweep { None } else { Some(site.start().await) };
-        let id = site.fx.create("example.org.", 1).await;
-        site.run("UPDATE zones SET project_id = 'shop'").await;
-        let now = site.fx.clock.now();
-        let added: Result<(), StoreError> = site
-            .fx
-            .store
-            .transact(|tx| {
-                Box::pin(async move {
-                    let zone = zones::lock(tx, id).await?.unwrap();
-                    let names = ["w0.example.org.", "w1.example.org."].map(|name| Name::parse(name).unwrap());
-                    for name in &names {
-                        let alias = set(&zone, name, RecordType::ALIAS, "app.example.net.");
-                        recordsets::insert(tx, &alias).await?;
-                        aliases::schedule(tx, &alias, now).await?;
-                    }
-                    recordsets::insert(tx, &set(&zone, &names[1], RecordType::Ptr, PLACEHOLDER)).await
-                })
-            })
-            .await;
-        added.unwrap();
-        match running {
-            Some(mut process) => {
-                nudge(&process.mdns, id).await;
-                process.writer.pass().await;
-            }
-            None => drop(site.start().await),
-        }
-
-        site.run("DELETE FROM zones").await;
-        drop(site.start().await);
-        let saved = std::fs::read_to_string(site.folder.path().join("lost-zones/example.org.zone")).unwrap();
-        assert!(saved.ends_with(END), "{saved}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn lost_secondary_zone_is_kept_out_of_an_import() {
-    let site = Site::new().await;
-    let id = site.fx.create("example.org.", 1).await;
-    site.run("UPDATE zones SET kind = 'SECONDARY', transferred_at = created_at").await;
-    let now = site.fx.clock.now();
-    site.fx.store.transact(|tx| Box::pin(refreshes::ask(tx, id, false, now))).await.unwrap();
-    site.fx.create("example.net.", 1).await;
-    let mut process = site.start().await;
-    let exported = export(site.folder.path(), &site.folder.path().join("export"), PoolId::DEFAULT);
-    assert!(
-        matches!(&exported.unwrap().unwrap().caveats[..], [(name, _)] if name.as_str() == "example.org.")
-    );
-
-    site.run("DELETE FROM zones WHERE name = 'example.org.'").await;
-    // The writer reads the restored database before the follower has noticed the restore.
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    process.writer.pass().await;
-    drop(process);
-    let findings = site.start().await.writer.findings();
-    let [only] = &findings[..] else { panic!("{findings:?}") };
-    assert!(only.problem.ends_with(": example.org. (secondary)") && only.fix.contains("with its masters"));
-    let saved = std::fs::read_to_string(site.folder.path().join("lost-zones/example.org.secondary")).unwrap();
-    assert!(saved.starts_with("; Do not import a secondary zone"), "{saved}");
 }
 
 #[tokio::test(start_paused = true)]

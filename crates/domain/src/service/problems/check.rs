@@ -116,7 +116,6 @@ checks! {
             "A central or mdns lacks a writable state folder. Or the local copy is unusable, or was replaced within ten minutes.";
         Recovery "recovery" Warning
             "The database has gone back. `ordain db recover` lists the zones.";
-        LostZones "lost zones" Warning "A name server has saved zones that the database has lost, as after a restore.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Tokens "tokens" Warning
             "A token in use, or a static one, expires within 14 days or has expired within 7. Tokens for a week or less are left out.";

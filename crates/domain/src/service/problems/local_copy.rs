@@ -12,7 +12,6 @@ use crate::service::problems::check::Check;
 use crate::service::problems::finding::Finding;
 use crate::zone::delta::RrSet;
 
-const MAX_NAMED_ZONES: usize = 10;
 const MASTER_COMMENT: &str = "; ordain-master: ";
 
 /// What an import needs beside a zone's served records.
@@ -71,13 +70,6 @@ pub enum Caveat {
 impl Caveat {
     pub const ALL: [Self; 2] = [Self::Signed, Self::Secondary];
 
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Signed => "signed",
-            Self::Secondary => "secondary",
-        }
-    }
-
     pub const fn advice(self) -> &'static str {
         match self {
             Self::Signed => "A signed zone returns unsigned, so first remove its DS records at the parent",
@@ -108,25 +100,4 @@ pub fn rebuilt_finding(file: &Path, reason: &str) -> Finding {
     let fix = "check its disk, unless the file was replaced or is from another release. The old file has the extension \
                .former, and you can delete it. This warning ends after ten minutes";
     Finding::new(Check::LocalCopy, problem, fix)
-}
-
-/// The finding for the zones that were saved in `folder`, if there are any.
-pub fn lost_finding(folder: &Path, zones: &[(Name, Option<Caveat>)]) -> Option<Finding> {
-    let names = zones.iter().take(MAX_NAMED_ZONES).map(|(name, caveat)| match caveat {
-        Some(caveat) => format!("{name} ({})", caveat.word()),
-        None => name.to_string(),
-    });
-    let mut names = Vec::from_iter(names).join(", ");
-    if zones.len() > MAX_NAMED_ZONES {
-        names += " and more";
-    }
-    let folder = folder.display();
-    let problem = format!("zones are saved in {folder}, because the database has lost them: {names}");
-    let fix = format!(
-        "bring back each zone that you need with `ordain zone import FILE --keep-projects`, and delete the other files \
-         in {folder} on each host"
-    );
-    let caveats = Caveat::ALL.into_iter().filter(|caveat| zones.iter().any(|(_, has)| *has == Some(*caveat)));
-    let fix = caveats.fold(fix, |fix, caveat| format!("{fix}. {}", caveat.advice()));
-    (!zones.is_empty()).then(|| Finding::new(Check::LostZones, problem, fix))
 }
