@@ -65,6 +65,8 @@ pub(crate) struct LocalCopy {
     followed: Mutex<Option<(String, Confirmed)>>,
     /// The zones whose state in memory has come from the file.
     used: Mutex<BTreeSet<ZoneId>>,
+    /// A deployment's id, and the mark that its database must have before a zone of the copy goes back.
+    expected: Mutex<Option<(String, i64)>>,
 }
 
 #[derive(Debug, Default)]
@@ -96,6 +98,7 @@ impl LocalCopy {
             stored: Mutex::default(),
             followed: Mutex::default(),
             used: Mutex::default(),
+            expected: Mutex::default(),
         }
     }
 
@@ -108,6 +111,11 @@ impl LocalCopy {
     ) {
         let state = Confirmed { at: self.clock.now(), heartbeat, rounds };
         *self.followed.lock() = deployment.map(|deployment| (deployment, state));
+    }
+
+    /// Keeps a database of this deployment that lacks the mark from taking zones back before the recovery reads them.
+    pub(crate) fn expect_mark(&self, deployment: &str, mark: i64) {
+        *self.expected.lock() = Some((deployment.to_owned(), mark));
     }
 
     /// `None` until the copy has every zone.

@@ -26,7 +26,7 @@ pub(super) struct Entry {
     pub(super) pool_id: PoolId,
     pub(super) name: Name,
     serial: Serial,
-    generation: Generation,
+    pub(super) generation: Generation,
     default_ttl: Ttl,
     /// The zone cannot be served, and its parent must not deny its names.
     pub(super) is_missing: bool,

@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - Every read checks in its own transaction that the database is the followed one, and is not half restored.
+//! - A zone goes back, or leaves without a trace of its deletion, only if the database has the host's mark.
 //! - A zone that cannot be read keeps no other zone out of the copy.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,7 @@ use futures::future::BoxFuture;
 use ordain_domain::ids::ZoneId;
 use ordain_store::repo::admin::deployment;
 use ordain_store::repo::published::{self, PublishedZone};
-use ordain_store::repo::zone_states;
+use ordain_store::repo::{recovery, zone_states};
 use ordain_store::{StoreError, Tx};
 use thiserror::Error;
 
@@ -91,8 +92,10 @@ impl Comparison<'_> {
         let mut removed = Vec::new();
         let mut in_memory = Vec::new();
         let mut to_read = BTreeMap::new();
+        let mut goes_back = distrusts;
         for zone in found {
             let old = stored.remove(&zone.id);
+            goes_back |= old.as_ref().is_some_and(|old| old.generation > zone.generation);
             if Change::of(zone.withheld, zone.missing) == Change::Deleted {
                 removed.extend(old.map(|old| old.id));
                 continue;
@@ -107,6 +110,9 @@ impl Comparison<'_> {
                 None => drop(to_read.insert(new.id, (new, old.is_some()))),
             }
         }
+        if goes_back || !stored.is_empty() {
+            self.require_mark().await?;
+        }
         for lost in stored.into_values() {
             tracing::info!(zone = %lost.name, "removing a zone that the database lacks from the local copy");
             removed.push(lost.id);
@@ -114,6 +120,16 @@ impl Comparison<'_> {
         self.copy.with_file(move |file| file.put_zones(&rows, &removed)).await?;
         self.copy.write_from_memory(in_memory, Vec::new()).await?;
         self.write_from_database(to_read).await
+    }
+
+    /// A restore in place closes no connection, so the host notices it only at its next comparison.
+    async fn require_mark(self) -> Result<(), StoreError> {
+        let expected = self.copy.expected.lock().clone();
+        let Some((_, mark)) = expected.filter(|(id, _)| id == self.deployment) else { return Ok(()) };
+        match self.read(|tx| Box::pin(recovery::compare(tx, mark))).await? {
+            Some((_, false)) => Err(StoreError::Unavailable { reason: String::from("it has gone back") }),
+            _ => Ok(()),
+        }
     }
 
     /// Each zone comes with its entry in the database, and with whether the file has a row for it.

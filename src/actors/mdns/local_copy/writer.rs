@@ -18,6 +18,7 @@ use ordain_store::repo::refreshes;
 use tokio::time::Instant;
 
 use super::file::{Confirmed, State};
+use super::row::Entry;
 use super::sweep::{Comparison, WriteError};
 use super::{CopyError, FILE_NAME, KEYS_CONTEXT, LocalCopy};
 use crate::actors::mdns::changed_zones::{Change, Changes};
@@ -270,7 +271,9 @@ impl Progress {
             for (id, change) in chunk {
                 let old = stored.get(id);
                 let size = old.map_or(0, |old| old.size);
-                match copy.in_memory(*id) {
+                // Only a comparison with the database may take a zone back.
+                let is_onward = |new: &Entry| old.is_none_or(|old| old.entry.generation <= new.generation);
+                match copy.in_memory(*id).filter(|(entry, _)| is_onward(entry)) {
                     _ if *change == Change::Deleted => removed.extend(old.map(|_| *id)),
                     Some((entry, _)) if old.is_some_and(|old| old.entry == entry) => {}
                     _ if size >= LARGE_ZONE && !takes_large_zones => continue,

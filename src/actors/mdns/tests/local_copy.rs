@@ -9,7 +9,7 @@ use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::local_copy::damage_finding;
 use ordain_store::Vault;
 use ordain_store::repo::admin::deployment;
-use ordain_store::repo::refreshes;
+use ordain_store::repo::{recovery, refreshes};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
@@ -397,6 +397,26 @@ async fn emptied_database_takes_no_zone_from_the_copy() {
     tokio::time::sleep(Duration::from_secs(7200)).await;
     process.writer.pass().await;
     assert_eq!(site.start_without_database().await.addresses("w0.example.org.").await, "192.0.2.1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn database_without_the_mark_takes_no_zone_back() {
+    for loss in ["DELETE FROM zones", "UPDATE zones SET serial = 1, published_generation = 1"] {
+        let site = Site::new().await;
+        let id = site.fx.create("example.org.", 1).await;
+        site.fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+        site.fx.publish(id).await;
+        let mut process = site.start().await;
+        let (mark, _) = site.fx.store.read(|tx| Box::pin(recovery::compare(tx, 0))).await.unwrap().unwrap();
+        site.run(loss).await;
+        nudge(&process.mdns, id).await;
+        for (expected, is_kept) in [(i64::MAX, true), (mark, false)] {
+            process.copy.expect_mark(DEPLOYMENT, expected);
+            process.follow().await;
+            let found = site.start_without_database().await.addresses("w0.example.org.").await;
+            assert_eq!(found == "192.0.2.9", is_kept, "{loss}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
