@@ -19,7 +19,7 @@ use std::time::Duration;
 use ordain_domain::ids::ZoneId;
 use ordain_store::StoreError;
 use ordain_store::repo::admin::deployment;
-use ordain_store::repo::serial_checks;
+use ordain_store::repo::unrecovered;
 use ordain_store::repo::zones::{self, Published};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -179,9 +179,12 @@ impl Follower {
     }
 
     /// Starts over if the database has gone back in time, because the feed does not show the changes that were lost.
-    /// Returns the pools' rounds of checks.
+    /// Also holds the zones that could not be recovered. Returns the pools' rounds of checks.
     async fn notice_restore(&self, cursor: &mut Cursor) -> Result<Vec<i64>, StoreError> {
-        let rounds = self.loader.store().read(|tx| Box::pin(serial_checks::rounds(tx))).await?;
+        let (rounds, zones) = self.loader.store().read(|tx| Box::pin(unrecovered::with_rounds(tx))).await?;
+        if let (Some(copy), Some(deployment)) = (&self.copy, &cursor.deployment) {
+            copy.hold(deployment, zones).await;
+        }
         if cursor.rounds.as_ref().is_some_and(|known| *known != rounds) {
             tracing::info!("the database was restored or a pool is rechecked; reloading the zones in memory");
             self.loader.distrust_all();
@@ -252,6 +255,7 @@ impl Follower {
         if !is_last(&page) {
             return Ok(());
         }
+        sweep.missing.extend(self.loader.held().lock().iter());
         zone_table.missing().retain(&sweep.missing);
         let purged = sweep.loaded.iter().filter(|(_, is_seen)| !is_seen).map(|(id, _)| *id).collect();
         self.loader.load_all(purged).await?;
@@ -279,7 +283,9 @@ impl Follower {
         let (page, generations) =
             store.read(|tx| Box::pin(zones::feed_page(tx, position, zone, PAGE_SIZE))).await?;
         let (mut outdated, preloads) = (Vec::new(), zone_table.is_listed() && zone_table.has_room());
-        for (entry, generation) in page.iter().zip(generations) {
+        for (entry, generation) in
+            page.iter().zip(generations).filter(|(entry, _)| !self.loader.is_held(entry.id))
+        {
             // A zone is always listed or marked as missing, so that its parent does not return NXDOMAIN for its names.
             if !entry.withdrawn {
                 zone_table.list(entry.id, entry.pool_id, &entry.name);

@@ -45,7 +45,7 @@ impl ExpiryReader {
 #[async_trait]
 impl ExpirySource for ExpiryReader {
     async fn expiry(&self, zone: ZoneId) -> Option<Expiry> {
-        if !self.store.is_open() {
+        if !self.store.is_open() || self.copy.as_ref().is_some_and(|copy| copy.is_held(zone)) {
             // A primary zone gets no option: a countdown would make its secondaries drop it during a long outage.
             return self.copy.as_ref()?.time_left(zone).map(Expiry::Secondary);
         }

@@ -109,11 +109,17 @@ impl Backing for Freshness {
     }
 
     async fn difference(&self, zone: ZoneId, since: Serial) -> Result<Option<Difference>, BackingError> {
+        // The journal leads to the database's version.
+        if self.loader.is_held(zone) {
+            return Ok(None);
+        }
         self.changes.since(zone, since).await.map_err(|error| BackingError { reason: error.to_string() })
     }
 
     async fn open(&self, zone: ZoneId) -> Result<Option<Box<dyn ZoneReader>>, BackingError> {
-        if let Some(copy) = self.copy.as_ref().filter(|_| !self.loader.store().is_open()) {
+        if let Some(copy) =
+            self.copy.as_ref().filter(|copy| !self.loader.store().is_open() || copy.is_held(zone))
+        {
             return copy
                 .open_transfer(zone)
                 .await

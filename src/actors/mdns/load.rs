@@ -14,18 +14,18 @@ use std::sync::Arc;
 
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use ordain_domain::dns::name::Name;
-use ordain_domain::dns::serial::Serial;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::zone::generation::Generation;
-use ordain_store::repo::published::{self, PublishedZone, Renewal};
+use ordain_store::repo::published::{self, PublishedZone};
 use ordain_store::{Store, StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
 use super::batched_loads::{InitialLoads, UpdateLoads};
-use super::build::{build_zone, by_journal, read_zone};
+use super::build::build_zone;
 use super::changed_zones::{Change, ChangedZones};
-use super::ixfr_cache::{IxfrCache, is_small};
+use super::comparison::{Comparison, LoadMethod, compare, compare_and_read};
+use super::ixfr_cache::IxfrCache;
 use super::pools::{PoolRule, PoolWatcher};
 use super::read;
 use crate::dns::authority::zone_table::ZoneTable;
@@ -41,8 +41,6 @@ const LOCK_STRIPES: usize = 256;
 pub(super) const MAX_BATCH_SIZE: usize = 250;
 pub(super) const MAX_BATCHED_RECORDSETS: u32 = 5000;
 const MIN_BATCH_SIZE: usize = 4;
-/// Larger changes reload the whole zone.
-const MAX_JOURNAL_ENTRIES: u64 = 5000;
 /// Larger changes are not read together with those of other zones.
 const MAX_BATCHED_ENTRIES: u64 = 256;
 
@@ -61,6 +59,8 @@ pub(super) struct Loader {
     update_loads: UpdateLoads,
     /// The zones that were loaded before the last restore or recheck.
     distrusted: Mutex<HashSet<ZoneId>>,
+    /// The zones that come from the local copy, and are not read from the database.
+    held: Mutex<HashSet<ZoneId>>,
     pools: PoolWatcher,
     changed: ChangedZones,
 }
@@ -73,20 +73,6 @@ pub(super) struct LoadCounts {
     pub(super) batched: u64,
     /// Reads that updated zones together. Those zones also count in `by_journal`.
     pub(super) update_batches: u64,
-}
-
-/// Result of comparing the in-memory zone with the database.
-enum Comparison {
-    Unchanged,
-    /// Contains the zone's row, if it exists.
-    NotServed(Option<PublishedZone>),
-    Changed(Box<ZoneData>, LoadMethod),
-}
-
-enum LoadMethod {
-    InFull,
-    /// Contains the previous serial and the change, if it is small enough for the IXFR cache.
-    ByJournal(Option<(Serial, Renewal)>),
 }
 
 /// The version for which a zone is loaded.
@@ -118,6 +104,7 @@ impl Loader {
             initial_loads: InitialLoads::default(),
             update_loads: UpdateLoads::default(),
             distrusted: Mutex::default(),
+            held: Mutex::default(),
             pools: PoolWatcher::new(pools),
             changed: ChangedZones::default(),
         }
@@ -157,6 +144,26 @@ impl Loader {
         !self.distrusted.lock().contains(&id)
     }
 
+    pub(super) const fn held(&self) -> &Mutex<HashSet<ZoneId>> {
+        &self.held
+    }
+
+    pub(super) fn is_held(&self, id: ZoneId) -> bool {
+        self.held.lock().contains(&id)
+    }
+
+    /// Serves this version of the local copy, whatever the database has, until the zone leaves [`Self::held`].
+    pub(super) async fn hold(&self, zone: ZoneData) {
+        let version = zone.version();
+        let Some(zone_lock) = self.zone_lock(version.id) else { return };
+        let mut loads = zone_lock.lock().await;
+        *loads += 1;
+        self.held.lock().insert(version.id);
+        self.ixfr_cache.set(version.id, None);
+        self.zone_table.missing().set(version.id, version.pool_id, &version.origin, false);
+        self.zone_table.store(StoredZone::compact(zone));
+    }
+
     /// Updates which pools unsigned requests see.
     pub(super) async fn refresh_pools(&self) -> Result<(), StoreError> {
         self.pools.refresh(&self.store, &self.zone_table).await
@@ -189,7 +196,7 @@ impl Loader {
             && let Some(zone_lock) = self.zone_lock(zone.id)
         {
             let mut loads = zone_lock.lock().await;
-            if self.zone_table.is_evicted(zone.id) {
+            if self.zone_table.is_evicted(zone.id) && !self.is_held(zone.id) {
                 // Raising the count makes a batch that was read earlier discard its older version of this zone.
                 *loads += 1;
                 self.zone_table.list(zone.id, zone.pool_id, &zone.name);
@@ -235,7 +242,7 @@ impl Loader {
             Some(zone_lock) => Some(zone_lock.lock().await),
             None => None,
         };
-        if is_done() {
+        if is_done() || self.is_held(id) {
             return Ok(());
         }
         if let Some(loads) = zone_lock.as_deref_mut() {
@@ -263,7 +270,7 @@ impl Loader {
                 let Some(Ok(loads)) = self.zone_lock(id).map(AsyncMutex::try_lock) else { continue };
                 **stripe.insert(loads) += 1;
             }
-            known.extend(self.zone_table.zone(id).filter(|_| self.is_trusted(id)));
+            known.extend(self.zone_table.zone(id).filter(|_| self.is_trusted(id) && !self.is_held(id)));
         }
         let mut updated = BTreeSet::new();
         if known.is_empty() {
@@ -368,7 +375,7 @@ impl Loader {
             let Some(zone_lock) = self.zone_lock(id) else { continue };
             let loads = zone_lock.lock().await;
             // A concurrent load may have seen a newer version or a withdrawal.
-            if before.get(&id) == Some(&*loads) && !self.zone_table.is_loaded(id) {
+            if before.get(&id) == Some(&*loads) && !self.zone_table.is_loaded(id) && !self.is_held(id) {
                 self.ixfr_cache.set(id, None);
                 self.zone_table.store(StoredZone::compact(data));
                 self.counts.lock().batched += 1;
@@ -432,7 +439,7 @@ impl Loader {
             let above = enclosing.into_iter().map(|id| Stale { id, published: found.get(&id).cloned() });
             let is_current =
                 |stale: &Stale| stale.published.as_ref().is_some_and(|zone| self.is_current(zone));
-            named.chain(above).filter(|stale| !is_current(stale)).collect()
+            named.chain(above).filter(|stale| !is_current(stale) && !self.is_held(stale.id)).collect()
         });
         Ok(stale.collect())
     }
@@ -445,39 +452,4 @@ impl Loader {
 
 fn stripe_of(id: ZoneId) -> usize {
     usize::try_from(id.uuid().as_u128() % LOCK_STRIPES as u128).unwrap_or(0)
-}
-
-/// Compares a zone in memory with the changes since its version. Returns `None` if it must be read in full.
-fn compare(known: &ZoneData, renewal: Option<Renewal>, whole: bool) -> Option<Comparison> {
-    let Some(renewal) = renewal else { return Some(Comparison::NotServed(None)) };
-    let Some(version) = read::version(renewal.zone.clone()) else {
-        return Some(Comparison::NotServed(Some(renewal.zone)));
-    };
-    if version == *known.version() {
-        return Some(Comparison::Unchanged);
-    }
-    let cached_change = (whole && is_small(&renewal)).then(|| (known.version().serial, renewal.clone()));
-    let lines = renewal.lines.filter(|_| whole)?;
-    let zone = by_journal(known, &version, &read::soa(&version, renewal.soa)?, lines)?;
-    Some(Comparison::Changed(Box::new(zone), LoadMethod::ByJournal(cached_change)))
-}
-
-/// Compares a zone with its in-memory version and reads the journal or the full zone as needed.
-async fn compare_and_read(
-    tx: &mut dyn Tx,
-    id: ZoneId,
-    known: Option<&ZoneData>,
-    whole: bool,
-) -> Result<Comparison, StoreError> {
-    if let Some(known) = known {
-        let old = known.version();
-        let renewal = published::since(tx, id, (old.serial, old.generation), MAX_JOURNAL_ENTRIES).await?;
-        if let Some(seen) = compare(known, renewal, whole) {
-            return Ok(seen);
-        }
-    }
-    Ok(match read_zone(tx, id, whole).await? {
-        Some(zone) => Comparison::Changed(Box::new(zone), LoadMethod::InFull),
-        None => Comparison::NotServed(published::published_zone(tx, id).await?),
-    })
 }

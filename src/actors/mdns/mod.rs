@@ -4,7 +4,8 @@
 //! [`MdnsService::responder`] answers the same queries without sockets.
 //!
 //! Invariants:
-//! - The database is the source of truth, and memory and the local copy only converge towards it.
+//! - The database is the source of truth, and memory and the local copy only converge towards it. The exception is a
+//!   zone whose recovery has failed.
 //! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 //!
 //! After a start, mdns first reads the names of all zones into its directory, and until then each query needs the
@@ -17,6 +18,7 @@ mod build;
 mod catch_up;
 mod change_feed;
 mod changed_zones;
+mod comparison;
 mod expiry;
 mod freshness;
 mod ixfr;

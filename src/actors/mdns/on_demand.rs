@@ -1,4 +1,4 @@
-//! Reads zones that queries need and memory lacks, from the database or, while that is down, from the local copy.
+//! Reads zones that queries need and memory lacks, from the database or else from the local copy.
 //!
 //! Invariants:
 //! - Queries for one zone share a load, which continues if they time out after it has begun.
@@ -93,6 +93,11 @@ impl ZoneSource for OnDemand {
             done.await.unwrap_or(Outcome::Failed)
         };
         let Some(copy) = &self.copy else { return from_database.await == Outcome::Read };
+        if let Need::Zone(id) = need
+            && copy.is_held(*id)
+        {
+            return copy.load(*id).await == Ok(true);
+        }
         // A query waits for the probe's verdict, because a single failure must not bring up older data.
         tokio::select! {
             biased;
@@ -136,7 +141,7 @@ async fn list_enclosing(loader: &Loader, names: Vec<Name>) -> Result<(), StoreEr
     suffixes.extend(names);
     for names in Vec::from_iter(suffixes).chunks(NAMES_PER_READ) {
         let found = loader.store().read(|tx| Box::pin(published::find_all(tx, names))).await?;
-        for zone in found.into_iter().flatten() {
+        for zone in found.into_iter().flatten().filter(|zone| !loader.is_held(zone.id)) {
             if zone.missing {
                 loader.zone_table().missing().set(zone.id, zone.pool_id, &zone.name, true);
             } else if !zone.withheld {

@@ -47,6 +47,12 @@ impl Missing {
         self.any.store(!names.by_id.is_empty(), Ordering::Release);
     }
 
+    pub(crate) fn remove(&self, id: ZoneId) {
+        let mut names = self.names.write();
+        names.forget(id);
+        self.any.store(!names.by_id.is_empty(), Ordering::Release);
+    }
+
     /// Removes all zones except these.
     pub fn retain(&self, those: &HashSet<ZoneId>) {
         let mut names = self.names.write();

@@ -179,7 +179,7 @@ impl ZoneTable {
     fn exactly(&self, key: &[u8], scope: Option<Scope>) -> Result<Option<Arc<Cached>>, ZoneId> {
         let hash = self.hash(key);
         let Some(shard) = self.shard(hash).map(RwLock::read) else { return Ok(None) };
-        let mut best = None;
+        let mut best: Option<(&Arc<Cached>, usize)> = None;
         for (id, pool, zone) in self.same_name_zones(&shard, hash) {
             let Some(rank) = self.filter.rank(scope, id, pool) else { continue };
             let zone = zone.ok_or(id)?;
@@ -187,7 +187,12 @@ impl ZoneTable {
             if !zone.is_used.load(Ordering::Relaxed) {
                 zone.is_used.store(true, Ordering::Relaxed);
             }
-            if zone.view().origin_key() == key && best.is_none_or(|(_, other)| rank < other) {
+            // A zone whose recovery has failed may be listed beside the older zone that it has replaced.
+            let replaces =
+                |(_, its_pool, serial)| pool == its_pool && zone.identity().2.is_newer_than(serial);
+            if zone.view().origin_key() == key
+                && best.is_none_or(|(old, other)| rank < other || (rank == other && replaces(old.identity())))
+            {
                 best = Some((zone, rank));
             }
         }

@@ -25,7 +25,7 @@ pub use self::list::indexed::{Effort, ListError};
 pub use self::list::tombstones;
 pub use self::propagation::{claims, nameserver_states, pool_work, pools};
 pub use self::propagation::{former_sources, lagging, survey, zone_problems};
-pub use self::publication::{key_holds, next_versions, occlusion, serial_checks, zone_states};
+pub use self::publication::{key_holds, next_versions, occlusion, serial_checks, unrecovered, zone_states};
 pub use self::publication::{published, publishing};
 use super::row::Row;
 use super::value::Value;

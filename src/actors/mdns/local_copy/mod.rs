@@ -4,6 +4,7 @@
 //!
 //! Invariants:
 //! - The copy is read only while the database may not be: for answers, and to repair a database that has gone back.
+//!   The exception is a zone that could not be repaired; see [`hold`].
 //! - A server that has used its copy announces the copy's heartbeat, so it yields to any server with newer data.
 //! - A failure of the file costs only the copy.
 //!
@@ -12,6 +13,7 @@
 //! its database listens after about 1.5 s, and within 3 s more it knows whether it is behind.
 
 mod file;
+mod hold;
 mod reader;
 mod row;
 mod sweep;
@@ -27,6 +29,7 @@ use ordain_domain::ids::ZoneId;
 use ordain_domain::service::problems::own_host::CopyState;
 use ordain_domain::time::Timestamp;
 use ordain_runtime::clock::Clock;
+use ordain_store::repo::unrecovered::Unrecovered;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::task::spawn_blocking;
@@ -67,6 +70,9 @@ pub(crate) struct LocalCopy {
     used: Mutex<BTreeSet<ZoneId>>,
     /// A deployment's id, and the mark that its database must have before a zone of the copy goes back.
     expected: Mutex<Option<(String, i64)>>,
+    unrecovered: Mutex<Unrecovered>,
+    /// The loader holds those of `unrecovered` that the file has. The lock serializes the changes of both.
+    is_hold_applied: AsyncMutex<bool>,
 }
 
 #[derive(Debug, Default)]
@@ -99,6 +105,8 @@ impl LocalCopy {
             followed: Mutex::default(),
             used: Mutex::default(),
             expected: Mutex::default(),
+            unrecovered: Mutex::default(),
+            is_hold_applied: AsyncMutex::default(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Fills memory from the copy while the database is down, and gives way to the database when it returns.
 //!
-//! Invariant: the copy never replaces a zone that is in memory.
+//! Invariant: nothing here replaces a zone that is in memory.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -84,7 +84,7 @@ impl LocalCopy {
         fetched.inspect_err(|error| tracing::debug!(%error, "failed to read the local copy")).unwrap_or(false)
     }
 
-    async fn load(&self, id: ZoneId) -> Result<bool, CopyError> {
+    pub(in crate::actors::mdns) async fn load(&self, id: ZoneId) -> Result<bool, CopyError> {
         let loader = std::sync::Arc::clone(&self.loader);
         let loaded = self.with_file(move |file| {
             // Queries for one zone wait for the file in turn, and only the first has to read it.
@@ -133,17 +133,21 @@ impl LocalCopy {
         self.stored.lock().expiries.get(&id).map(|at| at.since(self.clock.now()))
     }
 
-    /// Stops serving the secondary zones that have expired, which nothing else does without the database.
-    pub(super) async fn expire(&self) -> Result<(), CopyError> {
+    /// Stops serving the secondary zones that have expired, which nothing else does for those from the file.
+    pub(super) async fn expire(&self, has_database: bool) -> Result<(), CopyError> {
+        if has_database && self.loader.held().lock().is_empty() {
+            return Ok(());
+        }
         let now = self.clock.now();
         let zone_table = self.loader.zone_table();
         let mut expired = Vec::from_iter(
             self.stored.lock().expiries.iter().filter(|(_, at)| **at <= now).map(|(id, _)| *id),
         );
+        expired.retain(|id| !has_database || self.is_held(*id));
         expired.retain(|id| zone_table.is_loaded(*id) || zone_table.is_evicted(*id));
         for id in expired {
             if let Some(Header { entry, .. }) = self.with_file(move |file| file.header(id)).await? {
-                tracing::warn!(zone = %entry.name, "secondary zone has expired while the database is down");
+                tracing::warn!(zone = %entry.name, "secondary zone of the local copy has expired");
                 self.withhold(&entry);
             }
         }
@@ -155,7 +159,7 @@ impl LocalCopy {
         &self,
         id: ZoneId,
     ) -> Result<Option<Box<dyn ZoneReader>>, CopyError> {
-        if !self.fall_back() {
+        if !self.is_held(id) && !self.fall_back() {
             return Err(CopyError::Unavailable(String::from("the local copy is incomplete")));
         }
         let announced = self.loader.zone_table().version(id);
@@ -177,7 +181,8 @@ impl LocalCopy {
         deployment: Option<&String>,
         rounds: &[i64],
     ) -> Result<(), StoreError> {
-        let used = Vec::from_iter(self.used.lock().iter().copied());
+        let mut used = Vec::from_iter(self.used.lock().iter().copied());
+        used.retain(|id| !self.is_held(*id));
         if used.is_empty() {
             return Ok(());
         }

@@ -70,7 +70,8 @@ impl Comparison<'_> {
         if ids.is_empty() {
             return Ok(());
         }
-        let zones = self.read(|tx| Box::pin(zone_states::unserved(tx, ids))).await?;
+        let mut zones = self.read(|tx| Box::pin(zone_states::unserved(tx, ids))).await?;
+        zones.retain(|id, _| !self.copy.is_held(*id));
         Ok(self.copy.with_file(move |file| file.put_comments(&zones)).await?)
     }
 
@@ -95,6 +96,9 @@ impl Comparison<'_> {
         let mut goes_back = distrusts;
         for zone in found {
             let old = stored.remove(&zone.id);
+            if old.as_ref().is_some_and(|old| self.copy.must_keep(old)) {
+                continue;
+            }
             goes_back |= old.as_ref().is_some_and(|old| old.generation > zone.generation);
             if Change::of(zone.withheld, zone.missing) == Change::Deleted {
                 removed.extend(old.map(|old| old.id));
@@ -110,6 +114,7 @@ impl Comparison<'_> {
                 None => drop(to_read.insert(new.id, (new, old.is_some()))),
             }
         }
+        stored.retain(|_, old| !self.copy.must_keep(old));
         if goes_back || !stored.is_empty() {
             self.require_mark().await?;
         }

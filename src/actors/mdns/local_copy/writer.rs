@@ -89,7 +89,7 @@ impl Writer {
             Some(outcome) => outcome,
             // The expiry times of a failed file may be old.
             None if self.failure.is_some() => self.write(false).await,
-            None => copy.expire().await.map_err(WriteError::from).and(self.write(false).await),
+            None => copy.expire(false).await.map_err(WriteError::from).and(self.write(false).await),
         };
         match outcome {
             Ok(()) => Next::at_once_if(
@@ -177,6 +177,7 @@ impl Writer {
 
         let is_time = progress.confirmed.is_none_or(|at| at.elapsed() >= self.interval);
         if let Some(database) = database {
+            copy.expire(true).await?;
             progress.sweep(database, &followed, state.confirmed.as_ref()).await?;
             if has_changes || is_time {
                 progress.write_expiries(database).await?;
@@ -274,6 +275,7 @@ impl Progress {
                 // Only a comparison with the database may take a zone back.
                 let is_onward = |new: &Entry| old.is_none_or(|old| old.entry.generation <= new.generation);
                 match copy.in_memory(*id).filter(|(entry, _)| is_onward(entry)) {
+                    _ if old.is_some_and(|old| copy.must_keep(&old.entry)) => {}
                     _ if *change == Change::Deleted => removed.extend(old.map(|_| *id)),
                     Some((entry, _)) if old.is_some_and(|old| old.entry == entry) => {}
                     _ if size >= LARGE_ZONE && !takes_large_zones => continue,
@@ -347,10 +349,12 @@ impl Progress {
             return Ok(());
         }
         let contacts = database.read(|tx| Box::pin(refreshes::all_contacts(tx))).await?;
-        let expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
+        let mut expiries = BTreeMap::from_iter(contacts.into_iter().filter_map(|(id, contact)| {
             Some((id, contact.at?.plus(refresh_due::expire(contact.timers, Duration::ZERO))))
         }));
         let old = copy.stored.lock().expiries.clone();
+        expiries.retain(|id, _| !copy.is_held(*id));
+        expiries.extend(old.iter().filter(|(id, _)| copy.is_held(**id)));
         let ids = BTreeSet::from_iter(old.keys().chain(expiries.keys()));
         let changed = ids.into_iter().filter(|id| old.get(id) != expiries.get(id));
         let changes = Vec::from_iter(changed.map(|id| (*id, expiries.get(id).copied())));

@@ -19,6 +19,7 @@ use crate::actors::mdns::local_copy::{CopyError, FILE_NAME, Writer};
 use crate::actors::reconcile::Next;
 
 mod export;
+mod unrecovered;
 
 const DEPLOYMENT: &str = "one";
 

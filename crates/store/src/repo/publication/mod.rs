@@ -6,4 +6,5 @@ pub mod occlusion;
 pub mod published;
 pub mod publishing;
 pub mod serial_checks;
+pub mod unrecovered;
 pub mod zone_states;

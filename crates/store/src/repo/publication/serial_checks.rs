@@ -117,10 +117,3 @@ pub async fn begin_round(tx: &mut dyn Tx, pools: &[PoolId], serials: u32) -> Res
     }
     Ok(())
 }
-
-/// Returns the latest round of each pool that has had one, in order.
-pub async fn rounds(tx: &mut dyn Tx) -> Result<Vec<i64>, StoreError> {
-    tx.expect_one();
-    let rows = tx.rows("SELECT round FROM pool_checks ORDER BY round", args![]).await?;
-    rows.into_iter().map(|mut row| row.int("round")).collect()
-}
