@@ -1,6 +1,8 @@
-//! `ordain db drill`: proves that a backup can be served.
+//! `ordain db drill`: proves that a backup can be served, and says what it lacks.
 //!
 //! Invariant: the backup is not changed, and nothing is contacted but its database server.
+
+mod lacks;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -60,6 +62,7 @@ pub fn drill<'a>(
         let (store, copy) = open(config, source).await?;
         let age = store.read(|tx| Box::pin(statuses::last_heartbeat(tx))).await?;
         age.inspect(|at| print(&format!("the database was last in use at {}", at.to_text())));
+        lacks::report(config, &store, print).await?;
         let mut problems = read_zones(&store, print).await?;
         let secrets = key_check::unreadable_secrets(&store).await?;
         print(&format!("{} secrets found", secrets.count));

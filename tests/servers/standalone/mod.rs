@@ -15,6 +15,7 @@ mod designate_names;
 mod dev;
 mod dns_limits;
 mod doctor;
+mod drill;
 mod ephemeral;
 mod floating_ip_routes;
 mod floating_ips;

@@ -36,6 +36,7 @@ use tokio::task::spawn_blocking;
 
 use self::file::{Confirmed, CopyFile, State};
 pub(crate) use self::file::{CopyError, FILE_NAME};
+pub(crate) use self::versions::{Listing, listing};
 pub(crate) use self::writer::Writer;
 pub(crate) use self::zone_files::export;
 use super::keys::Keys;

@@ -1,6 +1,7 @@
-//! Reads the copy for the recovery of a database that has gone back.
+//! Reads the copy for the recovery of a database that has gone back, and for the drill of a backup.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use ordain_domain::dns::name::Name;
@@ -12,6 +13,7 @@ use ordain_domain::ids::ZoneId;
 use ordain_domain::service::problems::local_copy::Unserved;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::alias::PLACEHOLDER;
+use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::recovery::{Served, ServedSet};
 use ordain_store::repo::published::PublishedZone;
 
@@ -19,6 +21,28 @@ use super::file::CopyFile;
 use super::row::Entry;
 use super::{CopyError, LocalCopy};
 use crate::dns::wire::kind;
+
+const PAGE_SIZE: u32 = 1000;
+
+/// The zones of a copy, with their names and generations.
+pub(crate) type Listing = BTreeMap<ZoneId, (Name, Generation)>;
+
+/// Lists the copy in `folder`. Returns `None` if there is no complete copy of this deployment's zones. It blocks.
+pub(crate) fn listing(folder: &Path, deployment: &str) -> Result<Option<Listing>, CopyError> {
+    let Some(file) = CopyFile::open(folder)? else { return Ok(None) };
+    let state = file.state()?;
+    if state.deployment != deployment || state.confirmed.is_none() {
+        return Ok(None);
+    }
+    let (mut zones, mut after) = (Listing::new(), None);
+    loop {
+        let page = file.page(after, PAGE_SIZE)?;
+        let Some(last) = page.last() else { return Ok(Some(zones)) };
+        after = Some(last.entry.id);
+        let served = page.into_iter().map(|header| header.entry).filter(|entry| !entry.is_missing);
+        zones.extend(served.map(|entry| (entry.id, (entry.name, entry.generation))));
+    }
+}
 
 /// How the copy differs from a page of the database's zones.
 #[derive(Debug, Default)]
@@ -48,7 +72,6 @@ impl LocalCopy {
         last: Option<ZoneId>,
         published: Vec<PublishedZone>,
     ) -> Result<Differences, CopyError> {
-        const PAGE_SIZE: u32 = 1000;
         let compared = self.with_file(move |file| {
             let served = published.into_iter().filter(|zone| !zone.withheld);
             let mut published = BTreeMap::from_iter(served.map(|zone| (zone.id, Entry::from(zone))));

@@ -3,7 +3,7 @@
 //! Invariant: a project whose share ends keeps no recordset in the zone.
 
 use ordain_domain::ids::{ProjectId, ZoneId};
-use ordain_domain::service::ledger::Kind;
+use ordain_domain::service::ledger::{Kind, Subject};
 use ordain_domain::time::Timestamp;
 
 use super::{lock, run_triggers};
@@ -59,6 +59,15 @@ pub async fn in_force(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<String>, St
     Ok(found)
 }
 
+/// Describes a subject, if it is a credential that the database has.
+pub async fn named(tx: &mut dyn Tx, subject: Subject) -> Result<Option<String>, StoreError> {
+    if !ENDING.contains(&subject.kind) && subject.kind != Kind::TsigKey {
+        return Ok(None);
+    }
+    let row = tx.row(description(subject.kind, "c.id = $1"), args![subject.id]).await?;
+    row.map(|mut row| row.text("what")).transpose()
+}
+
 /// The FROM and WHERE clauses for the credentials `c` of a kind that meet the condition.
 fn source(kind: Kind, condition: &str) -> String {
     let open = if kind == Kind::TransferOffer { " AND c.status = 'ACTIVE'" } else { "" };
@@ -66,6 +75,14 @@ fn source(kind: Kind, condition: &str) -> String {
 }
 
 async fn describe(tx: &mut dyn Tx, kind: Kind, condition: &str) -> Result<Vec<String>, StoreError> {
+    tx.rows(description(kind, condition), args![])
+        .await?
+        .into_iter()
+        .map(|mut row| row.text("what"))
+        .collect()
+}
+
+fn description(kind: Kind, condition: &str) -> String {
     let zone = "(SELECT z.name FROM zones z WHERE z.id = c.zone_id)";
     let text = match kind {
         Kind::ApiToken => String::from("'token ' || c.name || ' of project ' || c.project_id"),
@@ -75,8 +92,7 @@ async fn describe(tx: &mut dyn Tx, kind: Kind, condition: &str) -> Result<Vec<St
         Kind::TransferOffer => format!("'transfer offer of ' || {zone}"),
         _ => String::from("'TSIG key ' || c.name"),
     };
-    let sql = format!("SELECT {text} AS what {} ORDER BY 1", source(kind, condition));
-    tx.rows(sql, args![]).await?.into_iter().map(|mut row| row.text("what")).collect()
+    format!("SELECT {text} AS what {} ORDER BY 1", source(kind, condition))
 }
 
 async fn end(tx: &mut dyn Tx, kind: Kind, condition: &str) -> Result<Vec<String>, StoreError> {
