@@ -18,10 +18,12 @@ use super::postgres::Postgres;
 pub(crate) struct Host {
     pub(crate) name: String,
     folder: tempfile::TempDir,
-    api: SocketAddr,
+    pub(crate) api: SocketAddr,
     pub(crate) dns: SocketAddr,
-    raft: SocketAddr,
+    pub(crate) raft: SocketAddr,
     health: SocketAddr,
+    /// Further environment variables of its process.
+    pub(crate) variables: &'static [(&'static str, &'static str)],
 }
 
 /// Hosts that are not set up yet, named ns1.example.org and so on.
@@ -37,6 +39,7 @@ pub(crate) fn empty_hosts<const N: usize>() -> [Host; N] {
             dns: (ip, dns_port).into(),
             raft: (ip, raft_port).into(),
             health: free_port(),
+            variables: &[],
         }
     })
 }
@@ -139,15 +142,19 @@ impl Host {
         self.init_unnamed(&format!("{options} --as {}", self.name), input)
     }
 
-    /// Starts the process, with shorter leases and heartbeats than the defaults.
-    pub(crate) fn start(&self) -> Part {
+    /// The environment of its process, with shorter leases and heartbeats than the defaults.
+    pub(crate) fn environment(&self) -> Vec<(String, String)> {
         let variables = [
             ("ORDAIN__COORDINATOR__LEASE_TTL", "4s"),
             ("ORDAIN__HEARTBEAT__INTERVAL", "2s"),
             // No parent zone can be reached.
             ("ORDAIN__DELEGATION__CHECK_INTERVAL", "0s"),
         ];
-        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+        variables.iter().chain(self.variables).map(|&(name, value)| (name.into(), value.into())).collect()
+    }
+
+    pub(crate) fn start(&self) -> Part {
+        let variables = self.environment();
         let surroundings = Surroundings { variables, health: Some(self.health), ..Surroundings::default() };
         let services = "api,central,mdns,worker,producer";
         Part::start_from(self.folder.path(), "ordain", services, &self.path("ordain.toml"), surroundings)

@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread;
 
+use super::dnssec::output;
 use super::ports::free_port;
 use super::wait::{LIMIT, until_async};
 
@@ -53,6 +54,28 @@ impl Postgres {
     /// Starts a streaming standby of this server.
     pub(crate) fn replica(&self) -> Self {
         (0..START_TRIES).find_map(|_| run(free_port().port(), &[], Some(self.port))).unwrap()
+    }
+
+    /// Crashes this server, and starts one without its data at the same address.
+    pub(crate) fn rebuild(&mut self, settings: &[&str]) {
+        self.kill();
+        *self = run(self.port, settings, None).unwrap();
+    }
+
+    /// Copies the files of the running server, as a snapshot of its machine does.
+    pub(crate) fn take_snapshot(&self) {
+        let (port, folder) = (self.port, self.folder.display());
+        output(
+            "pg_basebackup",
+            &format!("-h 127.0.0.1 -p {port} -U ordain -c fast --no-sync -D {folder}/snapshot"),
+        );
+        output("chown", &format!("-R --reference={folder}/data {folder}/snapshot"));
+    }
+
+    /// Gives a stopped server the files of its snapshot. It keeps its system id and its timeline.
+    pub(crate) fn revert_to_snapshot(&self) {
+        std::fs::rename(self.folder.join("data"), self.folder.join("replaced")).unwrap();
+        std::fs::rename(self.folder.join("snapshot"), self.folder.join("data")).unwrap();
     }
 
     /// Changes a setting for all sessions, and waits until new ones have it.

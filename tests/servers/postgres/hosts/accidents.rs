@@ -1,4 +1,4 @@
-//! The database goes back, and the hosts repair it. `slow/accidents.rs` has the other ways.
+//! The database goes back, and the hosts repair it. `slow/accident_table` has the other ways.
 
 use std::process::Command;
 
@@ -8,8 +8,37 @@ use crate::support::hosts::{Host, empty_hosts, start_cluster};
 use crate::support::postgres::Postgres;
 use crate::support::wait::{until, until_async};
 
-/// What the hosts answer after [`work_for_a_day`]. An empty text stands for no records.
-const NEWER: [(&str, RecordType, &str); 7] = [
+pub(in crate::postgres) const BEFORE_BACKUP: &[&str] = &[
+    "zone create example.org",
+    "zone create gone.example",
+    "zone create again.example",
+    "zone create back.example",
+    "record set back.example www A 192.0.2.10",
+    "record set example.org old A 192.0.2.9",
+    "record set example.org www A 192.0.2.1 --wait",
+    // Last, because a restore moves the last change in the feed.
+    "zone delete back.example --yes --wait",
+];
+
+pub(in crate::postgres) const AFTER_BACKUP: &[&str] = &[
+    "zone delete gone.example --yes --wait",
+    "zone delete again.example --yes --wait",
+    "zone create again.example",
+    "record set again.example www A 192.0.2.6",
+    "zone undelete back.example",
+    "zone dnssec enable example.org",
+    "zone create example.net",
+    "zone dnssec enable example.net",
+    "zone create shop.example.net",
+    "record set shop.example.net www A 192.0.2.5",
+    "record set example.net www A 192.0.2.4 --wait",
+    "record set example.org www A 192.0.2.2",
+    "record delete example.org old A",
+    "record set example.org vpn A 192.0.2.3 --wait",
+];
+
+/// What the hosts answer after [`AFTER_BACKUP`]. An empty text stands for no records.
+pub(in crate::postgres) const NEWER: [(&str, RecordType, &str); 7] = [
     ("www.example.org.", RecordType::A, "192.0.2.2"),
     ("vpn.example.org.", RecordType::A, "192.0.2.3"),
     ("old.example.org.", RecordType::A, ""),
@@ -27,20 +56,7 @@ pub(in crate::postgres) fn administer(host: &Host, commands: &[&str]) {
 
 /// Makes what the backup has, with a token that is in the file `leaver.token`.
 pub(in crate::postgres) fn prepare(host: &Host) {
-    administer(
-        host,
-        &[
-            "zone create example.org",
-            "zone create gone.example",
-            "zone create again.example",
-            "zone create back.example",
-            "record set back.example www A 192.0.2.10",
-            "record set example.org old A 192.0.2.9",
-            "record set example.org www A 192.0.2.1 --wait",
-            // Last, because a restore moves the last change in the feed.
-            "zone delete back.example --yes --wait",
-        ],
-    );
+    administer(host, BEFORE_BACKUP);
     let token = host.run("token create leaver --project admin --roles admin").unwrap();
     std::fs::write(host.path("leaver.token"), token).unwrap();
 }
@@ -48,25 +64,7 @@ pub(in crate::postgres) fn prepare(host: &Host) {
 /// Returns the keys of the signed zones, once every host has everything in its state folder.
 pub(in crate::postgres) async fn work_for_a_day(hosts: &[Host]) -> Vec<Vec<String>> {
     hosts[0].run("token revoke leaver").unwrap();
-    administer(
-        &hosts[0],
-        &[
-            "zone delete gone.example --yes --wait",
-            "zone delete again.example --yes --wait",
-            "zone create again.example",
-            "record set again.example www A 192.0.2.6",
-            "zone undelete back.example",
-            "zone dnssec enable example.org",
-            "zone create example.net",
-            "zone dnssec enable example.net",
-            "zone create shop.example.net",
-            "record set shop.example.net www A 192.0.2.5",
-            "record set example.net www A 192.0.2.4 --wait",
-            "record set example.org www A 192.0.2.2",
-            "record delete example.org old A",
-            "record set example.org vpn A 192.0.2.3 --wait",
-        ],
-    );
+    administer(&hosts[0], AFTER_BACKUP);
     for host in hosts {
         until_async("the newer answers", async || older_answer(host).await.is_none()).await;
         until("the local copy", || {
@@ -87,7 +85,7 @@ async fn keys(host: &Host) -> Vec<Vec<String>> {
     keys
 }
 
-pub(in crate::postgres) async fn older_answer(host: &Host) -> Option<String> {
+async fn older_answer(host: &Host) -> Option<String> {
     for (name, kind, wanted) in NEWER {
         let answer = host.ask(name, kind).await;
         if answer.clone().unwrap_or_default().concat() != wanted {
@@ -98,7 +96,7 @@ pub(in crate::postgres) async fn older_answer(host: &Host) -> Option<String> {
 }
 
 /// Waits until each host takes changes again. No answer may go back meanwhile, and nothing may be lost.
-pub(in crate::postgres) async fn expect_repair(hosts: &[Host], signed_with: &[Vec<String>]) {
+async fn expect_repair(hosts: &[Host], signed_with: &[Vec<String>]) {
     for (number, writer) in hosts.iter().enumerate() {
         until_async("the host to take a change", async || {
             for host in hosts {
@@ -134,7 +132,7 @@ pub(in crate::postgres) fn name_of(url: &str) -> &str {
     url.rsplit('/').next().unwrap().split('?').next().unwrap()
 }
 
-fn with_dump(host: &Host, program: &str, url: &str, options: &[&str]) {
+pub(in crate::postgres) fn with_dump(host: &Host, program: &str, url: &str, options: &[&str]) {
     let mut command = Command::new(program);
     assert!(command.args(["--dbname", url]).args(options).arg(host.path("dump")).status().unwrap().success());
 }

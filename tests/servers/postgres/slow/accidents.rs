@@ -1,67 +1,14 @@
-//! The database of three equal hosts goes back, by accident or on purpose.
+//! The database of three equal hosts goes back, and a person decides which records count.
 
 use hickory_proto::rr::RecordType;
 
 use crate::postgres::hosts::accidents::{
-    administer, dump, expect_repair, load_dump, name_of, older_answer, prepare, replace, status,
-    work_for_a_day,
+    administer, dump, load_dump, prepare, replace, status, work_for_a_day,
 };
 use crate::support::hosts::{empty_hosts, start_cluster};
 use crate::support::part::Part;
 use crate::support::postgres::Postgres;
 use crate::support::wait::{until, until_async};
-
-#[tokio::test]
-async fn starting_hosts_repair_a_snapshot() {
-    let (url, hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
-    let mut processes = start_cluster(&hosts, &url);
-    prepare(&hosts[0]);
-    dump(&hosts[0], &url);
-    let keys = work_for_a_day(&hosts).await;
-
-    processes.iter_mut().for_each(Part::stop);
-    replace(&url, &load_dump(&hosts[0]).await).await;
-    // A snapshot has the identity that is stored in it.
-    let client = Postgres::shared().client(name_of(&url)).await;
-    client
-        .batch_execute("UPDATE database_identity SET identity = current_database_identity()")
-        .await
-        .unwrap();
-    processes.iter_mut().for_each(Part::start_again);
-    processes.iter_mut().for_each(Part::until_ready);
-    expect_repair(&hosts, &keys).await;
-}
-
-#[tokio::test]
-async fn former_primary_waits_for_a_person_also_after_a_restart() {
-    let (old, hosts) = (Postgres::start(&["fsync=off"]), empty_hosts::<3>());
-    let url = old.database().await;
-    let new = old.replica();
-    let (own, both) = (format!(":{}/", old.port()), format!(":{},127.0.0.1:{}/", old.port(), new.port()));
-    let mut processes = start_cluster(&hosts, &url.replace(&own, &both));
-    prepare(&hosts[0]);
-    assert!(hosts[0].run("db recover --former-primary").unwrap_err().contains("nothing was changed"));
-    old.stop();
-    new.promote().await;
-    for host in &hosts {
-        until("the fail-over", || host.as_admin("record set example.org www A 192.0.2.1").is_ok());
-    }
-    assert_eq!(hosts[0].run("db recover").unwrap(), "nothing is left to decide\n");
-    let keys = work_for_a_day(&hosts).await;
-
-    processes.iter_mut().for_each(Part::stop);
-    new.stop();
-    old.start_again();
-    processes.iter_mut().for_each(Part::start_again);
-    for (process, host) in processes.iter_mut().zip(&hosts) {
-        process.until_health(|report| report.contains("ordain db recover --former-primary"));
-        until("the copy to be served", || status(host).contains("DNS on this host: answers"));
-        until_async("answers from the copy", async || older_answer(host).await.is_none()).await;
-    }
-    assert!(hosts[0].as_admin("record set example.org early A 192.0.2.1").is_err());
-    hosts[1].run("db recover --former-primary").unwrap();
-    expect_repair(&hosts, &keys).await;
-}
 
 #[tokio::test]
 async fn newer_copy_of_a_zone_that_was_edited_since_is_saved_for_a_person() {

@@ -1,4 +1,5 @@
 //! Tests on PostgreSQL that take too long for the gate.
 
+mod accident_table;
 mod accidents;
 mod recovered_secondaries;
