@@ -4,7 +4,7 @@
 //! `ORDAIN_MEASURE_BASELINE`, each part also runs on that binary, and prints [`ratios`].
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
-//! `cluster` needs PostgreSQL and RabbitMQ. `baseline` needs PostgreSQL, and runs only if it is named.
+//! `cluster` needs PostgreSQL and RabbitMQ. `baseline` and [`recovery`] need PostgreSQL, and run only if they are named.
 //! [`hosts`] and `hosts-brief` also run only if they are named, and need a network namespace.
 //!
 //! To compare two versions of the code, build both with the same profile; `ci` builds incrementally. With
@@ -67,6 +67,7 @@ mod neighbours;
 mod peers;
 mod powerdns;
 mod ratios;
+mod recovery;
 mod requests;
 mod seasoned;
 mod seed;
@@ -151,6 +152,7 @@ async fn measure(part: &str, table: &mut Table) {
         "nameservers" => changes::each_name_server(table).await,
         "neighbours" => neighbours::measure(table),
         "peers" => peers::measure(table).await,
+        "recovery" => recovery::measure(table).await,
         "size" => size::measure(table).await,
         "sizing" => sizing::measure(table).await,
         "start" => start::measure(table),
@@ -158,7 +160,7 @@ async fn measure(part: &str, table: &mut Table) {
         "updates" => updates::measure(table).await,
         "writes" => writes::measure(table).await,
         _ => panic!(
-            "there is no part `{part}`; the parts are {}, baseline, hosts and hosts-brief",
+            "there is no part `{part}`; the parts are {}, baseline, hosts, hosts-brief and recovery",
             PARTS.join(", ")
         ),
     }
