@@ -53,13 +53,12 @@ async fn scenario(layout: Layout, event: Event) {
     let mut site = Site::start(layout, database.url());
     log("preparing");
     prepare(&site);
-    let writer = Writer::start(&site);
-    writer.until_next_change();
     log("backing up");
     database.back_up(&site).await;
     log("working");
     let expected = work_for_a_day(&site);
-    log("starting the resolvers");
+    log("starting the writer and the resolvers");
+    let writer = Writer::start(&site);
     let resolvers = Resolvers::start(&site, &writer, &expected);
     resolvers.until_all_have(writer.until_next_change());
     let served = resolvers.newest_served(Instant::now());
