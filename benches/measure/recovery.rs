@@ -27,6 +27,9 @@ use crate::support::update::create_zone;
 use crate::table::Table;
 
 const SETTINGS: [&str; 2] = ["shared_buffers=1GB", "max_wal_size=2GB"];
+/// A host that has run for some time has finished the serial check after its start, and has no old history to trim. The
+/// check after a restore still runs.
+const SETTLED: &str = "producer.audit.interval = '0s'\nproducer.journal_trim.time_threshold = '1000d'\n";
 const DATABASE: &str = "ordain";
 /// The zone that `copy_zone.sql` copies.
 const TEMPLATE: &str = "zone0000000.example.";
@@ -43,7 +46,7 @@ pub(crate) async fn measure(table: &mut Table) {
     let (admin, url) = (postgres.client("postgres").await, postgres.url(DATABASE));
     let create = format!("CREATE DATABASE {DATABASE}");
     admin.batch_execute(&create).await.unwrap();
-    let mut server = Server::on_database(folder.path(), &url);
+    let mut server = Server::on_database_with(folder.path(), &url, SETTLED);
     seed(&mut server, &postgres, zones).await;
     until_copied(folder.path(), zones).await;
     let dump = folder.path().join("dump").display().to_string();
