@@ -63,6 +63,7 @@ const ALL: &[Files] = files![
     "V0038__recordset_sources",
     "V0039__recovery",
     "V0040__ledger",
+    "V0041__saved_versions",
 ];
 
 /// The latest schema version in this build.

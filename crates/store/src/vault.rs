@@ -103,7 +103,7 @@ impl Vault {
 
     /// True if an encryption key is configured.
     #[must_use]
-    pub(crate) fn has_keys(&self) -> bool {
+    pub fn has_keys(&self) -> bool {
         !self.keys.is_empty()
     }
 
@@ -145,6 +145,12 @@ impl Vault {
             };
             StoreError::corrupt(context, &reason)
         })
+    }
+
+    /// Like [`Self::open`], for a value that has been on another machine: plaintext is refused too.
+    #[must_use]
+    pub fn open_encrypted(&self, context: &str, stored: &str) -> Option<String> {
+        self.open(context, stored).ok().filter(|_| stored.starts_with(SEALED))
     }
 
     /// Like [`Self::open`], but returns a placeholder on failure, so that only operations that need the secret fail.

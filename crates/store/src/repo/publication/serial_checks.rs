@@ -25,7 +25,9 @@ pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.rou
      zc.floor_serial, zc.raises, zc.raises_since, CASE WHEN pc.round <> COALESCE(zc.round, 0) THEN \
      (SELECT skipped FROM check_rounds WHERE round = pc.round) - \
      COALESCE((SELECT skipped FROM check_rounds WHERE round = zc.round), 0) END AS gap, \
-     (SELECT 1 FROM key_holds kh WHERE kh.zone_id = z.id AND NOT kh.is_confirmed) IS NOT NULL AS is_held";
+     (SELECT 1 FROM key_holds kh WHERE kh.zone_id = z.id AND NOT kh.is_confirmed) IS NOT NULL \
+     OR (SELECT 1 FROM recovered_zones rz WHERE rz.zone_id = z.id AND outcome IN ('failed', 'unsaved') \
+     AND NOT is_dismissed LIMIT 1) IS NOT NULL AS is_held";
 pub(super) const JOINS: &str =
     "LEFT JOIN pool_checks pc ON pc.pool_id = z.pool_id LEFT JOIN zone_checks zc ON zc.zone_id = z.id";
 

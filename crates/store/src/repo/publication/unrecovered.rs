@@ -14,14 +14,15 @@ use crate::value::args;
 pub type Unrecovered = BTreeMap<ZoneId, Generation>;
 
 /// Returns the latest round of checks of each pool that has had one, in order, and the unrecovered zones. This is one
-/// statement, because every mdns polls it.
+/// statement, because every mdns polls it. Its condition begins with that of an index.
 pub async fn with_rounds(tx: &mut dyn Tx) -> Result<(Vec<i64>, Unrecovered), StoreError> {
     tx.expect_one();
     let sql = "SELECT round AS n, NULL AS zone_id FROM pool_checks UNION ALL \
                SELECT MIN(CASE WHEN z.published_generation >= r.generation THEN r.generation \
                ELSE COALESCE(z.published_generation + 1, 0) END), r.zone_id \
                FROM recovered_zones r LEFT JOIN zones z ON z.id = r.zone_id \
-               WHERE r.outcome = 'failed' AND NOT r.is_dismissed GROUP BY r.zone_id ORDER BY n";
+               WHERE r.outcome IN ('failed', 'unsaved') AND NOT r.is_dismissed AND r.outcome = 'failed' \
+               GROUP BY r.zone_id ORDER BY n";
     let (mut rounds, mut zones) = (Vec::new(), Unrecovered::new());
     for mut row in tx.rows(sql, args![]).await? {
         match row.id_opt("zone_id")? {
