@@ -110,6 +110,7 @@ impl RecordType {
     pub const DHCID: Self = Self::Other(49);
     pub const DNAME: Self = Self::Other(39);
     pub const DS: Self = Self::Other(43);
+    pub const DNSKEY: Self = Self::Other(48);
     pub const HINFO: Self = Self::Other(13);
     pub const LOC: Self = Self::Other(29);
     pub const OPENPGPKEY: Self = Self::Other(61);

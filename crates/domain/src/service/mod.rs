@@ -1,5 +1,6 @@
 //! The services themselves: their instances, guards, problems and periodic work.
 
+pub mod deposit;
 pub mod guards;
 pub mod instances;
 pub mod ledger;

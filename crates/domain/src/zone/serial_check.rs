@@ -42,7 +42,8 @@ pub struct SerialCheck {
     pub round: Option<i64>,
     /// The name servers have not been asked in that round, or the zone is held.
     pub is_due: bool,
-    /// A name server has DNSSEC keys that the database lacks; see [`crate::dnssec::newer_copy`].
+    /// A name server has DNSSEC keys that the database lacks ([`crate::dnssec::newer_copy`]), or a version that could not
+    /// be saved or recovered ([`crate::zone::recovery::Outcome`]).
     pub is_held: bool,
     /// How many serials to skip: the sum of [`serials_to_skip`] over the rounds since the name servers were last asked.
     pub gap: u32,

@@ -24,7 +24,7 @@ const MIN_SILENCE: Duration = Duration::from_secs(5);
 pub const NO_HEARTBEAT: Timestamp = Timestamp::from_micros(0);
 
 /// The time within which an mdns that follows a running deployment reads a new heartbeat.
-pub(crate) fn max_silence(heartbeat_interval: Duration) -> Duration {
+pub fn max_silence(heartbeat_interval: Duration) -> Duration {
     heartbeat_interval.saturating_mul(MAX_MISSED_HEARTBEATS).max(MIN_SILENCE)
 }
 

@@ -39,10 +39,12 @@ pub enum Activity {
 /// Why a process is not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
-    /// This host has served zones, and an empty database has taken the place of theirs.
+    /// This host has served zones, and an empty database or another deployment's has taken the place of theirs.
     EmptyDatabase,
     /// The database lacks changes that this host has read, and the host is repairing it.
     OlderDatabase,
+    /// The second server has followed a rebuilt or restored database since this one was used.
+    ReplacedDatabase,
     /// The database has never been this deployment's, as far as the process knows.
     WrongDatabase,
     /// A starting process has found a wrong database. mdns has read nothing from it, and may answer from its local copy.
@@ -79,6 +81,7 @@ impl Reason {
         match self {
             Self::EmptyDatabase
             | Self::OlderDatabase
+            | Self::ReplacedDatabase
             | Self::WrongDatabase
             | Self::WrongDatabaseAtStart
             | Self::FormerDatabase
@@ -102,6 +105,7 @@ impl Reason {
             Self::EmptyDatabase | Self::OlderDatabase => {
                 &[Writes, PeriodicWork, Signing, PoolChanges, Database, DnsReads]
             }
+            Self::ReplacedDatabase => &[Dns, Writes, PeriodicWork, Signing, PoolChanges, Database, DnsReads],
             Self::WrongDatabase if has_broker => {
                 &[Dns, Writes, PeriodicWork, Signing, PoolChanges, ApiRequests, Messages]
             }

@@ -13,6 +13,7 @@
 
 use std::cmp::Ordering;
 
+use crate::service::deposit::Head;
 use crate::service::guards::database::Timeline;
 use crate::service::problems::check::Check;
 use crate::service::problems::finding::Finding;
@@ -124,18 +125,61 @@ pub enum Age {
     Older,
     /// It has no zones, and has replaced the database whose zones the host has served.
     Empty,
+    /// A restored or rebuilt database has taken its place.
+    Replaced,
+    /// Another deployment's dump was loaded in the place of the database whose zones the host has served.
+    Foreign,
 }
 
-/// `served` is the id of the database whose zones the host has served. `has_mark` is false if `found` lacks the newest
-/// mark that the host has read of it.
-pub fn age(found: &DatabaseIdentity, served: Option<&str>, has_mark: bool) -> Age {
-    if served.is_some_and(|id| found.is_empty_replacement_of(id)) {
-        Age::Empty
+/// Like [`age`], by the head that a second server has of this database's deployment. `has_mark` is false if the database
+/// lacks the head's mark.
+pub const fn age_by_deposit(incarnation: i64, head: Head, has_mark: bool) -> Age {
+    if incarnation < head.incarnation {
+        Age::Replaced
     } else if has_mark {
         Age::Current
     } else {
         Age::Older
     }
+}
+
+/// The finding of a first server whose second server has since worked with another.
+pub fn replaced_finding() -> Finding {
+    Finding::new(
+        Check::DatabaseIdentity,
+        "this is a former primary: its second server has since followed a rebuilt or restored database, or a newer \
+         secrets key, so this server answers nothing and changes nothing",
+        "stop and disable Ordain here, and start the server that has replaced this one. If that one is lost, give this \
+         one any newer [secrets] keys, and run `ordain db recover --former-primary`",
+    )
+}
+
+/// `served` is the id of the database whose zones the host has served. `has_mark` is false if `found` lacks the newest
+/// mark that the host has read of it. `is_chosen` says that a person has led the host to `found`, by its URL or by a
+/// command.
+pub fn age(found: &DatabaseIdentity, served: Option<&str>, has_mark: bool, is_chosen: bool) -> Age {
+    let ids = served.zip(found.deployment.as_deref());
+    if served.is_some_and(|id| found.is_empty_replacement_of(id)) {
+        Age::Empty
+    } else if !is_chosen && ids.is_some_and(|(served, found)| served != found) {
+        Age::Foreign
+    } else if has_mark {
+        Age::Current
+    } else {
+        Age::Older
+    }
+}
+
+/// The finding of a host whose database at `location` has become another deployment's.
+pub fn foreign_finding(location: &str) -> Finding {
+    Finding::new(
+        Check::DatabaseIdentity,
+        format!(
+            "another database: {location} now has another deployment's zones, so this host leaves it alone"
+        ),
+        "replace it by a dump of this deployment, and the hosts recover the rest. To serve those other zones instead, \
+         run `ordain db recover --other-database`",
+    )
 }
 
 /// The finding of a host that has served zones, beside an empty database at `location`.
@@ -144,8 +188,8 @@ pub fn empty_replacement_finding(location: &str, is_postgres: bool) -> Finding {
         "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished. \
          If [database] url is wrong, correct it. Without a dump, run `ordain db accept-empty` here"
     } else {
-        "stop Ordain, and run `ordain db restore FILE`. If [database] url is wrong, correct it. To give up all zones, \
-         run `ordain db accept-empty`"
+        "stop Ordain, and run `ordain db restore FILE`. If [database] url is wrong, correct it. Without a backup, \
+         run `ordain db accept-empty`, which recovers what a second server has"
     };
     Finding::new(
         Check::DatabaseIdentity,
@@ -246,6 +290,16 @@ mod tests {
     }
 
     #[test]
+    fn second_server_outranks_an_earlier_incarnation_whatever_its_mark() {
+        let head = Head { incarnation: 5, mark: 9 };
+        for (incarnation, expected) in
+            [(4, [Age::Replaced; 2]), (5, [Age::Current, Age::Older]), (6, [Age::Current, Age::Older])]
+        {
+            assert_eq!([true, false].map(|has_mark| age_by_deposit(incarnation, head, has_mark)), expected);
+        }
+    }
+
+    #[test]
     fn only_another_database_without_zones_is_an_empty_replacement() {
         for (kind, expected) in [
             ("right", false),
@@ -257,9 +311,14 @@ mod tests {
             ("no-id no-zones", true),
         ] {
             assert_eq!(database(kind).is_empty_replacement_of("a"), expected, "{kind}");
-            let ages = [true, false].map(|has_mark| age(&database(kind), Some("a"), has_mark));
+            let ages = [true, false].map(|has_mark| age(&database(kind), Some("a"), has_mark, true));
             assert_eq!(ages, if expected { [Age::Empty; 2] } else { [Age::Current, Age::Older] }, "{kind}");
-            assert_eq!(age(&database(kind), None, true), Age::Current, "{kind}");
+            assert_eq!(age(&database(kind), None, true, false), Age::Current, "{kind}");
+            assert_eq!(
+                age(&database(kind), Some("a"), true, false) == Age::Foreign,
+                kind == "stranger",
+                "{kind}"
+            );
         }
     }
 }

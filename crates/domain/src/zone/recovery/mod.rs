@@ -10,13 +10,16 @@ mod report;
 use serde::{Deserialize, Serialize};
 
 pub use self::plan::{Plan, plan};
-pub use self::report::{Outcome, Recovered, findings};
+pub use self::report::{Outcome, Recovered, findings, no_ledger_finding};
 use super::generation::Generation;
+use super::recordset::Recordset;
+use super::{SoaTimers, Zone};
 use crate::dns::host_port::HostPort;
 use crate::dns::name::Name;
 use crate::dns::rdata::{RData, Soa};
 use crate::dns::record_type::RecordType;
 use crate::dns::serial::Serial;
+use crate::dns::soa::email_of;
 use crate::dns::ttl::Ttl;
 use crate::dns::zonefile::read_stored;
 use crate::ids::{PoolId, ProjectId, ZoneId};
@@ -38,8 +41,12 @@ pub struct Served {
     pub is_secondary: bool,
     /// Those of a secondary zone, if the host has learnt them.
     pub masters: Vec<HostPort>,
-    /// With the aliases, and without what Ordain's signer has added.
+    /// With the aliases, and without what Ordain's signer has added. A name server's version has its DNSKEY set.
     pub sets: Vec<ServedSet>,
+    /// The generation that the database had published when a name server's version was found. Later ones are changes
+    /// since the loss.
+    #[serde(default)]
+    pub found_at: Option<Generation>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +71,45 @@ impl Served {
             Ok(RData::Soa(soa)) => Some(soa),
             _ => None,
         }
+    }
+
+    /// True if the zone has this version's default TTL, contact and timers.
+    pub fn has_soa_of(&self, zone: &Zone) -> bool {
+        self.soa().is_some_and(|soa| {
+            let SoaTimers { refresh, retry, expire, minimum } = zone.timers;
+            (soa.refresh, soa.retry, soa.expire, soa.minimum) == (refresh, retry, expire, minimum)
+                && email_of(&soa).eq_ignore_ascii_case(&zone.email)
+                && self.default_ttl == zone.ttl
+        })
+    }
+
+    /// Takes the recordset of this name and type from the database, whose recordsets of that name are `stored`. Beside
+    /// a type that excludes others, the database decides about the whole name.
+    pub fn keep(&mut self, name: &Name, kind: RecordType, stored: Vec<Recordset>) {
+        let is_exclusive = |kind| [RecordType::Cname, RecordType::ALIAS].contains(&kind);
+        let mut kinds = self.sets.iter().filter(|set| set.name == *name).map(|set| set.kind);
+        let takes_name = kinds.any(is_exclusive) || stored.iter().any(|set| is_exclusive(set.kind));
+        let is_zones_own = |kind: RecordType| {
+            *name == self.name
+                && (kind.is_signing_data() || [RecordType::Soa, RecordType::Ns].contains(&kind))
+        };
+        let is_kept = |other| (other == kind || takes_name) && !is_zones_own(other);
+        let kept = stored.into_iter().filter(|set| is_kept(set.kind) && !set.records.is_empty());
+        let kept = Vec::from_iter(kept.map(|Recordset { name, kind, ttl, records, .. }| ServedSet {
+            name,
+            kind,
+            ttl,
+            records,
+            is_of_child: false,
+        }));
+        self.sets.retain(|set| set.name != *name || !is_kept(set.kind));
+        self.sets.extend(kept);
+    }
+
+    /// The data of the DNSKEY records.
+    pub fn dnskeys(&self) -> Vec<Vec<u8>> {
+        let records = self.at_apex(RecordType::DNSKEY).iter();
+        records.filter_map(|text| Some(read_stored(RecordType::DNSKEY, text).ok()?.to_wire())).collect()
     }
 
     pub fn name_servers(&self) -> Vec<Name> {
@@ -128,9 +174,52 @@ pub fn treat(served: Generation, earlier: Option<Generation>, stored: Stored, wi
     }
 }
 
+/// How a name server has come to be ahead of a zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loss {
+    /// A person has gone back to a backup, and has the replaced database.
+    Deliberate,
+    /// The hosts have repaired the database from a local copy, which can lack the last second.
+    Recovered,
+    /// The database has gone back, and nothing else may have the version.
+    Unrecovered,
+    /// Nothing shows that the database has gone back. The server may have had another primary.
+    Unexplained,
+}
+
+/// What must happen before a name server's newer version is replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Duty {
+    Nothing,
+    TryToSave,
+    /// If the version cannot be saved, the zone waits for a person.
+    Save,
+}
+
+/// A server outside the pool owes Ordain no transfer, and may count its own serials.
+pub const fn duty(loss: Loss, is_outside: bool) -> Duty {
+    match (loss, is_outside) {
+        (Loss::Deliberate, _) | (Loss::Unexplained, true) => Duty::Nothing,
+        (Loss::Unrecovered, false) => Duty::Save,
+        (Loss::Recovered | Loss::Unrecovered | Loss::Unexplained, _) => Duty::TryToSave,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_last_copy_of_a_lost_version_holds_its_zone() {
+        for (loss, inside, outside) in [
+            (Loss::Deliberate, Duty::Nothing, Duty::Nothing),
+            (Loss::Recovered, Duty::TryToSave, Duty::TryToSave),
+            (Loss::Unrecovered, Duty::Save, Duty::TryToSave),
+            (Loss::Unexplained, Duty::TryToSave, Duty::Nothing),
+        ] {
+            assert_eq!([duty(loss, false), duty(loss, true)], [inside, outside], "{loss:?}");
+        }
+    }
 
     #[test]
     fn a_version_is_applied_only_where_it_undoes_nothing() {

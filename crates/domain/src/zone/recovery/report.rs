@@ -15,14 +15,24 @@ pub enum Outcome {
     Applied,
     /// The database had the records already, and only the serial has changed.
     Renewed,
-    /// A host's version waits for a person.
+    /// A version waits for a person.
     Saved,
+    /// A host's version is saved, because applying it has failed. The hosts serve it, and the zone is not published.
+    Failed,
+    /// A name server's version could not be transferred. The zone is not published, because that would replace it.
+    Unsaved,
     /// The database has a zone that the host had seen deleted.
     Returned,
 }
 
 impl Outcome {
-    pub const ALL: [Self; 4] = [Self::Applied, Self::Renewed, Self::Saved, Self::Returned];
+    pub const ALL: [Self; 6] =
+        [Self::Applied, Self::Renewed, Self::Saved, Self::Failed, Self::Unsaved, Self::Returned];
+
+    /// True if the entry has the version's records.
+    pub const fn has_version(self) -> bool {
+        matches!(self, Self::Saved | Self::Failed)
+    }
 
     /// The stored form.
     pub const fn as_str(self) -> &'static str {
@@ -30,6 +40,8 @@ impl Outcome {
             Self::Applied => "applied",
             Self::Renewed => "renewed",
             Self::Saved => "saved",
+            Self::Failed => "failed",
+            Self::Unsaved => "unsaved",
             Self::Returned => "returned",
         }
     }
@@ -39,10 +51,10 @@ impl Outcome {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recovered {
     pub name: Name,
-    /// The host whose copy was read.
+    /// The host whose copy was read, or the name server.
     pub host: String,
     pub outcome: Outcome,
-    /// Why the version was saved.
+    /// Why the version was not applied, or not saved.
     pub reason: Option<String>,
     pub edit: EditId,
 }
@@ -71,6 +83,20 @@ pub fn findings(zones: &[Recovered], count: impl Fn(Outcome) -> u64) -> Vec<Find
                 format!("versions of zones that the database lacks are saved from {hosts} {list}"),
                 String::from("run `ordain db recover` to see them, and to apply or dismiss them"),
             ),
+            Outcome::Failed => (
+                format!(
+                    "zones take no changes, because their newest versions from {hosts} cannot be recovered {list}"
+                ),
+                String::from("run `ordain db recover` to see why, and to apply or dismiss those versions"),
+            ),
+            Outcome::Unsaved => (
+                format!(
+                    "zones take no changes, because their newer versions on {hosts} cannot be saved {list}"
+                ),
+                String::from(
+                    "let central's host transfer them from there. Or give them up with `ordain db recover ZONE --dismiss`",
+                ),
+            ),
             Outcome::Returned => (
                 format!("zones that were deleted after the backup are served again {list}"),
                 String::from(
@@ -82,4 +108,13 @@ pub fn findings(zones: &[Recovered], count: impl Fn(Outcome) -> u64) -> Vec<Find
         Some(Finding::new(Check::Recovery, problem, fix).about(outcome.as_str()))
     };
     Outcome::ALL.into_iter().filter_map(finding).collect()
+}
+
+pub fn no_ledger_finding() -> Finding {
+    Finding::new(
+        Check::Recovery,
+        "a backup was restored and no ledger has survived, so credentials that were revoked since work again",
+        "start the second server, if one is down. Otherwise `ordain db recover` lists them. Add --revoke-credentials to end them all, or --dismiss to keep them",
+    )
+    .about("ledger")
 }

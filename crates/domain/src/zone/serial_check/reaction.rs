@@ -160,7 +160,7 @@ impl SerialCheck {
     }
 
     /// True if the floor already makes the zone's next serial newer than `ahead`.
-    fn next_serial_passes(self, ahead: Serial) -> bool {
+    pub fn next_serial_passes(self, ahead: Serial) -> bool {
         !self.is_due && self.floor.is_some_and(|floor| floor.is_at_least(ahead))
     }
 
