@@ -18,11 +18,14 @@ use hickory_proto::serialize::binary::BinEncodable as _;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::serial::Serial;
+use ordain_domain::dns::ttl::Ttl;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-use super::client::{DnsRequest, Exchange, ExchangeError};
+use super::client::{
+    Arrived, Assembly, DnsRequest, Exchange, ExchangeError, Incoming, TransferError, TransferLimits,
+};
 
 /// Where the servers transfer zones from.
 #[async_trait]
@@ -67,6 +70,7 @@ struct State {
     behaviour: ServerBehaviour,
     lag: Duration,
     omits_signatures: bool,
+    refuses_transfers: bool,
     zones: BTreeMap<Name, Vec<Record>>,
     notified: Vec<(Name, Option<Serial>)>,
     queries: usize,
@@ -93,6 +97,23 @@ impl FakeNet {
             runtime: Arc::default(),
         };
         self.servers.lock().entry(at.clone()).or_insert_with(new).clone()
+    }
+
+    /// Transfers a zone from the server at this address. `None` if there is no such server, or it is silent.
+    pub(crate) fn transfer(
+        &self,
+        at: &HostPort,
+        zone: &Name,
+        limits: &TransferLimits,
+    ) -> Option<Result<Arrived, TransferError>> {
+        let server = self.servers.lock().get(at).cloned()?;
+        let state = server.state.lock();
+        let records = state.zones.get(zone).filter(|_| !state.refuses_transfers);
+        match (state.behaviour, records) {
+            (ServerBehaviour::Silent, _) => None,
+            (ServerBehaviour::Normal, Some(records)) => Some(assemble(zone, records, limits)),
+            _ => Some(Err(TransferError::Refused { code: ResponseCode::Refused })),
+        }
     }
 
     /// Keeps each server's zones for [`Self::reset`].
@@ -174,6 +195,12 @@ impl FakeServer {
     /// Makes it answer without signatures, like a server whose DNSSEC support is off.
     pub fn omit_signatures(&self, omit: bool) {
         self.state.lock().omits_signatures = omit;
+    }
+
+    /// Makes it refuse to send its zones, as a server with `allow-transfer { none; }` does.
+    #[doc(hidden)]
+    pub fn refuse_transfers(&self, refuse: bool) {
+        self.state.lock().refuses_transfers = refuse;
     }
 
     /// True if the zone was added.
@@ -299,6 +326,22 @@ impl State {
         }
         if of_name.is_empty() { ResponseCode::NXDomain } else { ResponseCode::NoError }
     }
+}
+
+/// `records` begins with the SOA record.
+fn assemble(zone: &Name, records: &[Record], limits: &TransferLimits) -> Result<Arrived, TransferError> {
+    let mut assembly = Assembly::new(zone.clone(), limits.records, limits.octets);
+    for record in records.iter().chain(records.first()) {
+        let mut message = Message::response(0, OpCode::Query);
+        message.add_answer(record.clone());
+        let octets =
+            message.to_vec().map_err(|_| TransferError::Malformed { reason: "a record is too long" })?;
+        let mut incoming = Incoming::read(&octets)?;
+        let head = incoming.head()?;
+        let data = incoming.data(&head)?;
+        assembly.add(head.name, Ttl::from_wire(head.ttl), data)?;
+    }
+    assembly.finish()
 }
 
 /// True for an RRSIG record that covers this type.

@@ -129,6 +129,7 @@ impl ApiSettings {
         } else if path.starts_with("/v2/zones/")
             && (path.ends_with("/changesets") || path.ends_with("/plans"))
             || path.starts_with("/api/v1/servers/localhost/zones")
+            || path.starts_with("/v2/deposits/")
         {
             self.max_changeset_body
         } else if path.starts_with("/identity/") {

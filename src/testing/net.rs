@@ -139,6 +139,9 @@ impl Transfers for WorldNet {
         limits: &TransferLimits,
         signed_by: Option<&SignedBy>,
     ) -> Result<Arrived, TransferError> {
-        self.masters.transfer(master, zone, limits, signed_by).await
+        match self.fakes.transfer(master, zone, limits) {
+            Some(arrived) if !self.masters.is_at(master) => arrived,
+            _ => self.masters.transfer(master, zone, limits, signed_by).await,
+        }
     }
 }

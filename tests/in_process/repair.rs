@@ -1,5 +1,6 @@
 //! The audit, and name servers that are ahead of the database.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
@@ -9,6 +10,9 @@ use ordain::testing::{Failure, Spec, World, run};
 use ordain_config::TaskName;
 use ordain_domain::dns::name::Name;
 use ordain_domain::ids::PoolId;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::recovery::Outcome;
+use ordain_store::repo::recovered_zones::{self, Dismissed};
 use serde_json::json;
 
 use crate::support::client::Client as _;
@@ -65,6 +69,7 @@ async fn lose_a_change(world: &World, id: &str) -> Result<(), Failure> {
         "DELETE FROM recordsets WHERE name LIKE 'lost.%'",
         "DELETE FROM zone_journal WHERE generation > 1",
         "DELETE FROM zone_versions WHERE generation > 1",
+        "UPDATE nameserver_states SET serial = serial - 1",
         "UPDATE zones SET serial = serial - 1, generation = 1, published_generation = 1, propagated_generation = 1, \
          failed_generation = 0, status = 'ACTIVE', action = 'NONE'",
     ] {
@@ -123,6 +128,112 @@ fn audit_publishes_above_servers_after_an_unnoticed_restore() {
         world.advance(HOUR).await;
         assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first"], ["first"]]);
         assert_eq!(world.api().zone(&id).await?.status, "ACTIVE");
+        assert_eq!(
+            saved_versions(&world).await?,
+            [(Outcome::Saved, "first.example.org. lost.example.org.".into())]
+        );
+        Ok(())
+    });
+}
+
+async fn saved_versions(world: &World) -> Result<Vec<(Outcome, String)>, Failure> {
+    let mut found = Vec::new();
+    for outcome in [Outcome::Saved, Outcome::Unsaved] {
+        for zone in world.store().read(|tx| Box::pin(recovered_zones::open(tx, outcome, 10))).await? {
+            let since = Timestamp::default();
+            let saved =
+                world.store().read(|tx| Box::pin(recovered_zones::saved(tx, &zone.name, since))).await?;
+            let sets = saved.into_iter().take(1).flat_map(|saved| saved.served.sets);
+            let names = sets.filter(|set| set.kind.number() == 1).map(|set| set.name.to_string());
+            found.push((outcome, Vec::from_iter(BTreeSet::from_iter(names)).join(" ")));
+        }
+    }
+    Ok(found)
+}
+
+/// A world that has started from a snapshot, whose servers refuse transfers or not. Its first change follows at once.
+async fn change_after_snapshot(refuses_transfers: bool) -> Result<(World, String), Failure> {
+    let spec = Spec::all_in_one().configured(|config| config.producer.audit.interval = Duration::ZERO);
+    let (world, id) = start(spec).await?;
+    lose_a_change(&world, &id).await?;
+    [1, 2].into_iter().for_each(|server| world.nameserver(server).refuse_transfers(refuses_transfers));
+    let world = world.crash().await?;
+    add(world.api(), &id, "robot.example.org.", "A", "192.0.2.1").await;
+    world.advance(60 * SECOND).await;
+    Ok((world, id))
+}
+
+#[test]
+fn first_change_after_a_snapshot_saves_the_servers_version() {
+    run(async {
+        let (world, id) = change_after_snapshot(false).await?;
+        assert_eq!(
+            saved_versions(&world).await?,
+            [(Outcome::Saved, "first.example.org. lost.example.org.".into())]
+        );
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first", "robot"], ["first", "robot"]]);
+        world.zone_becomes(&id, "ACTIVE").await?;
+        Ok(())
+    });
+}
+
+#[test]
+fn version_that_cannot_be_saved_holds_its_zone_until_it_can_or_a_person_gives_it_up() {
+    for is_given_up in [false, true] {
+        run(async move {
+            let (world, id) = change_after_snapshot(true).await?;
+            assert_eq!(saved_versions(&world).await?, [(Outcome::Unsaved, String::new())]);
+            assert_eq!(hosts(&world, 1), ["first", "lost"]);
+            let found = world.api().read(&format!("/v2/zones/{id}/nameservers/status")).await;
+            assert!(found["reason"].as_str().unwrap().contains("ordain db recover"), "{found}");
+            let dismiss = async |which| {
+                world.store().transact(|tx| Box::pin(recovered_zones::dismiss(tx, which))).await
+            };
+            assert_eq!(dismiss(Dismissed::Reports).await?, 0);
+
+            if is_given_up {
+                dismiss(Dismissed::All).await?;
+            } else {
+                world.nameserver(2).refuse_transfers(false);
+            }
+            world.advance(HOUR).await;
+            assert_eq!(hosts(&world, 1), ["first", "robot"]);
+            assert_eq!(saved_versions(&world).await?.len(), usize::from(!is_given_up));
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn ordinary_start_skips_no_serial_and_waits_once_for_a_silent_server() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        let other = world.api().create_zone("example.net.").await?.id;
+        world.zone_becomes(&other, "ACTIVE").await?;
+        world.advance(60 * SECOND).await;
+        world.nameserver(2).behave(ServerBehaviour::Silent);
+        let world = world.crash().await?;
+        for (zone, name, is_delayed) in [(&id, ZONE, true), (&other, "example.net.", false)] {
+            let served = || world.nameserver(1).serial(&Name::parse(name).unwrap());
+            let before = served();
+            add(world.api(), zone, &format!("www.{name}"), "A", "192.0.2.1").await;
+            world.advance(SECOND / 2).await;
+            assert_eq!(served() == before, is_delayed, "{name}");
+            world.advance(5 * SECOND).await;
+        }
+        assert_eq!(world.api().read(&format!("/v2/zones/{id}")).await["serial"], 2_026_122_602);
+        Ok(())
+    });
+}
+
+#[test]
+fn zone_that_only_a_target_has_is_saved() {
+    run(async {
+        let (world, _) = start(Spec::all_in_one()).await?;
+        sql(&world, "DELETE FROM zones").await?;
+        let world = world.crash().await?;
+        world.advance(HOUR).await;
+        assert_eq!(saved_versions(&world).await?, [(Outcome::Saved, "first.example.org.".into())]);
         Ok(())
     });
 }

@@ -63,6 +63,7 @@ use self::batching::{Queues, ZoneQueue};
 pub(crate) use self::delegations::add_missing as add_missing_delegations;
 pub(crate) use self::notifications::Emitter;
 use self::policy::remote::with_remote_policy;
+use self::repair::name_servers::NameServers;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 pub(crate) use self::writer::ns_addresses;
@@ -118,13 +119,15 @@ pub struct CentralDependencies {
     pub(crate) worker: ServiceRef<Worker>,
     /// `None` for a central that no deployment has started, such as one that serves one command.
     pub(crate) membership: Option<Membership>,
+    /// `None` for such a central too.
+    pub(crate) name_servers: Option<Arc<NameServers>>,
 }
 
 impl CentralDependencies {
     /// The dependencies of a central outside a deployment. It wakes `worker` after each change.
     #[must_use]
     pub const fn new(store: Store, clock: Clock, policy: PolicyEnforcer, worker: ServiceRef<Worker>) -> Self {
-        Self { store, clock, policy, worker, membership: None }
+        Self { store, clock, policy, worker, membership: None, name_servers: None }
     }
 }
 
@@ -132,10 +135,12 @@ impl CentralService {
     /// Creates a central. Mount it with [`Self::routes`].
     #[must_use]
     pub fn from_settings(settings: &Settings, dependencies: CentralDependencies) -> Self {
-        let CentralDependencies { store, clock, policy, worker, membership } = dependencies;
+        let CentralDependencies { store, clock, policy, worker, membership, name_servers } = dependencies;
         let instance = membership.as_ref().and_then(|membership| membership.user.instance);
         Self {
-            work: Arc::new(ZoneWork::from_settings(settings, store.clone(), clock, instance)),
+            work: Arc::new(
+                ZoneWork::from_settings(settings, store.clone(), clock, instance).asking(name_servers),
+            ),
             large_writes: recordsets::prepared::large_write_limit(&store),
             large_replies: Arc::new(idempotency::LargeReplies::new(settings)),
             early_trim: zones::journal_trim::early_trim_permit(settings),

@@ -50,6 +50,7 @@ mod changes;
 mod changesets;
 mod collection;
 mod crud;
+mod deposits;
 mod exports;
 mod floating_ips;
 mod grant;
@@ -111,6 +112,7 @@ pub(super) fn routes() -> Routes {
     quotas::routes(&mut routes);
     quota_usage::routes(&mut routes);
     pools::routes(&mut routes);
+    deposits::routes(&mut routes);
     floating_ips::routes(&mut routes);
     // Registered before `/zones/{zone_id}`, so that these segments are not parsed as malformed ids.
     routes.at("/zones/tasks", no_such_path);

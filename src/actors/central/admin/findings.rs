@@ -23,7 +23,7 @@ use ordain_domain::zone::problem::Source;
 use ordain_domain::zone::recovery::Outcome;
 use ordain_store::repo::admin::trouble::{self, Affected};
 use ordain_store::repo::admin::{alarms, deployment, ending_tokens, overview, statuses};
-use ordain_store::repo::{key_holds, ledger, pools, recovery, zones};
+use ordain_store::repo::{key_holds, ledger, pools, recovered_zones, recovery, zones};
 use ordain_store::{Dialect, Store, StoreError, Tx, replication};
 
 use crate::actors::central::writer::ns_addresses;
@@ -151,13 +151,14 @@ async fn dnssec(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreEr
 }
 
 async fn recovered(tx: &mut dyn Tx) -> Result<Vec<Finding>, StoreError> {
-    let counts = recovery::count_open(tx).await?;
+    let counts = recovered_zones::count_open(tx).await?;
     let count = |outcome: Outcome| counts.get(outcome.as_str()).copied().unwrap_or(0);
     let mut zones = Vec::new();
     for outcome in Outcome::ALL.into_iter().filter(|outcome| count(*outcome) > 0) {
-        zones.extend(recovery::open(tx, outcome, MAX_HELD_ZONES).await?);
+        zones.extend(recovered_zones::open(tx, outcome, MAX_HELD_ZONES).await?);
     }
     let mut found = ordain_domain::zone::recovery::findings(&zones, count);
+    found.extend(recovery::lacks_ledger(tx).await?.then(ordain_domain::zone::recovery::no_ledger_finding));
     if let Some(first) = ledger::pending(tx).await?.first() {
         found.push(Finding::new(
             Check::Recovery,

@@ -3,6 +3,7 @@
 pub(super) mod alarms;
 mod blacklists;
 pub(super) mod deployment;
+mod deposits;
 pub(super) mod findings;
 pub(crate) mod leases;
 pub(crate) mod overview;

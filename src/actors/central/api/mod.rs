@@ -29,7 +29,7 @@ pub use self::credentials::{static_tokens, tsig_keys};
 pub(crate) use self::managed_records::{aliases, neutron_ptrs};
 #[doc(hidden)]
 pub use self::managed_records::{floating_ips, sink};
-pub(crate) use self::operations::alarms;
+pub(crate) use self::operations::{alarms, deposits};
 #[doc(hidden)]
 pub use self::operations::{deployment, inbox, leases, outbox, services};
 #[doc(hidden)]
@@ -73,6 +73,7 @@ tables! {
     creators,
     deleted_zones,
     deployment,
+    deposits,
     details,
     dnssec,
     file_changes,

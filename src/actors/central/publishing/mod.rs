@@ -16,11 +16,14 @@ mod transaction;
 
 use std::sync::Arc;
 
+use ordain_domain::ids::ZoneId;
 use ordain_runtime::clock::Clock;
-use ordain_store::Store;
+use ordain_store::{Store, StoreError};
 
 use self::pool_cache::PoolCache;
 use super::dnssec::signer::Signer;
+use super::repair::first_publication::FirstPublications;
+use super::repair::name_servers::NameServers;
 
 #[derive(Debug)]
 pub(crate) struct Publishing {
@@ -28,10 +31,30 @@ pub(crate) struct Publishing {
     clock: Clock,
     pools: PoolCache,
     signer: Arc<Signer>,
+    /// `None` outside a deployment, and in a recovery, which knows that the database has gone back.
+    pub(super) first: Option<FirstPublications>,
 }
 
 impl Publishing {
     pub(super) fn new(store: Store, clock: Clock) -> Self {
-        Self { signer: Signer::new(store.clone(), clock), store, clock, pools: PoolCache::default() }
+        Self {
+            signer: Signer::new(store.clone(), clock),
+            store,
+            clock,
+            pools: PoolCache::default(),
+            first: None,
+        }
+    }
+
+    pub(super) fn asking(self, servers: Option<Arc<NameServers>>) -> Self {
+        Self { first: servers.map(FirstPublications::new), ..self }
+    }
+
+    /// Call this before a transaction that may publish these zones.
+    pub(super) async fn prepare(&self, ids: &[ZoneId]) -> Result<(), StoreError> {
+        match &self.first {
+            Some(first) => first.ask(ids).await,
+            None => Ok(()),
+        }
     }
 }

@@ -32,6 +32,10 @@ const PARENT_WAIT: Duration = Duration::from_secs(1);
 
 impl Publishing {
     pub(crate) async fn publish(&self, request: &PublishZones) -> Result<Published, StoreError> {
+        match &request.selection {
+            Selection::Unlocked(ids) => self.prepare(ids).await?,
+            Selection::One(id) | Selection::TakeOver(id) => self.prepare(&[*id]).await?,
+        }
         let (reply, remaining) = self.claim(request, false).await?;
         let mut run = Run { publishing: self, request, reply, remaining };
         run.record_restore().await?;

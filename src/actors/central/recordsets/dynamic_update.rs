@@ -84,6 +84,7 @@ impl Handle<ApplyUpdate> for CentralService {
 impl CentralService {
     /// Lets a large update wait for those of its key's project, and checks its names.
     async fn prepare_update(&self, cx: &Cx, m: &ApplyUpdate) -> Result<Result<Prepared, UpdateError>, Fault> {
+        self.work.publishing.prepare(&[m.zone_id]).await?;
         let access = cx.caller.write_access(m.zone_id);
         if m.update.prerequisites.len() + m.update.operations.len() <= MAX_SMALL_ITEMS {
             return Ok(Ok(Prepared::new(access, None)));

@@ -13,19 +13,20 @@ mod write;
 
 use std::sync::Arc;
 
+use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::time::Timestamp;
-use ordain_domain::zone::managed::Write;
 use ordain_domain::zone::recovery::{Outcome, Served, Treatment, Witness, treat};
 use ordain_runtime::clock::Clock;
-use ordain_store::repo::recovery::{self, Gap};
-use ordain_store::repo::{dnssec, zones};
+use ordain_store::repo::recovery::Gap;
+use ordain_store::repo::{dnssec, recovered_zones, zones};
 use ordain_store::{Store, StoreError, Tx};
 use thiserror::Error;
 
 use super::dnssec::signer::{Signer, Start};
 use super::publishing::Publishing;
 use super::publishing::immediate::{FollowUp, Publisher};
+use super::repair::differences::{is_stored, with_later_changes};
 
 /// Why a version was not applied.
 #[derive(Debug, Error)]
@@ -54,34 +55,55 @@ impl Recovery<'_> {
             // One zone that cannot be written must not stop the others.
             Err(failure) => failure.to_string(),
         };
-        tracing::warn!(zone = %served.name, reason, "saving a version of a zone that the database lacks");
-        let (gap, reason) = (&self.gap, Some(reason.as_str()));
-        self.store
-            .transact(|tx| Box::pin(recovery::put(tx, gap, self.host, served, Outcome::Saved, reason)))
-            .await
+        self.store.transact(|tx| Box::pin(self.save(tx, served, Outcome::Failed, &reason))).await
     }
 
     async fn offer_in(&self, tx: &mut dyn Tx, served: &Served, witness: Witness) -> Result<(), Failure> {
         let now = self.clock.now();
         zones::hold_for_create(tx, None, &served.name).await?;
-        let zone = zones::lock(tx, served.id).await?;
-        let stored = recovery::stored(tx, &self.gap, served).await?;
-        let earlier = recovery::earlier(tx, &self.gap, served).await?;
+        zones::lock(tx, served.id).await?;
+        let stored = recovered_zones::stored(tx, &self.gap, served).await?;
+        let earlier = recovered_zones::earlier(tx, &self.gap, served).await?;
         match treat(served.generation, earlier, stored, witness) {
             Treatment::Skip => Ok(()),
             Treatment::Apply => self.apply_in(tx, served, now).await,
             // A version with the stored records needs no decision.
-            Treatment::Save(_) if zone.is_some() && differences(tx, served, now).await?.is_empty() => Ok(()),
-            Treatment::Save(reason) => Err(Failure::Refused(reason)),
+            Treatment::Save(_) if is_stored(tx, served, now).await? => Ok(()),
+            Treatment::Save(reason) => Ok(self.save(tx, served, Outcome::Saved, reason).await?),
         }
     }
 
-    /// Applies a saved version on a person's word.
+    async fn save(
+        &self,
+        tx: &mut dyn Tx,
+        served: &Served,
+        outcome: Outcome,
+        reason: &str,
+    ) -> Result<(), StoreError> {
+        tracing::warn!(zone = %served.name, reason, "saving a version of a zone that the database lacks");
+        recovered_zones::put(tx, &self.gap, self.host, served, outcome, Some(reason)).await
+    }
+
+    /// Applies a saved version on a person's word. Recordsets that were written since stay.
     pub(crate) async fn apply(&self, served: &Served) -> Result<(), Failure> {
         let applied = self.store.transact(|tx| {
             Box::pin(async move {
                 zones::hold_for_create(tx, None, &served.name).await?;
-                self.apply_in(tx, served, self.clock.now()).await
+                if recovered_zones::has_newer_namesake(tx, &self.gap, served).await? {
+                    return Err(Failure::Refused(
+                        "another zone of this name was created or changed since; delete it first",
+                    ));
+                }
+                zones::lock(tx, served.id).await?;
+                let mut served = with_later_changes(tx, &self.gap, served).await?;
+                // A child may have been recovered since the version was saved.
+                for set in
+                    served.sets.iter_mut().filter(|set| [RecordType::Ns, RecordType::DS].contains(&set.kind))
+                {
+                    set.is_of_child |=
+                        set.name != served.name && !zones::by_name(tx, &set.name).await?.is_empty();
+                }
+                self.apply_in(tx, &served, self.clock.now()).await
             })
         });
         applied.await
@@ -89,14 +111,14 @@ impl Recovery<'_> {
 
     async fn apply_in(&self, tx: &mut dyn Tx, served: &Served, now: Timestamp) -> Result<(), Failure> {
         let outcome = write::apply(tx, &self.gap, served, now).await?;
-        Ok(recovery::put(tx, &self.gap, self.host, served, outcome, None).await?)
+        Ok(recovered_zones::put(tx, &self.gap, self.host, served, outcome, None).await?)
     }
 
     /// Publishes what any host has recovered. A zone whose keys cannot sign is left to the workers, which report it.
     pub(crate) async fn publish(&self) -> Result<(), StoreError> {
         let publishing = &Publishing::new(self.store.clone(), self.clock);
         let signer = Signer::new(self.store.clone(), self.clock);
-        for id in self.store.read(|tx| Box::pin(recovery::unpublished(tx, &self.gap))).await? {
+        for id in self.store.read(|tx| Box::pin(recovered_zones::unpublished(tx, &self.gap))).await? {
             let published = self.store.transact(|tx| {
                 Box::pin(async move {
                     let now = self.clock.now();
@@ -126,14 +148,4 @@ impl Recovery<'_> {
             }),
         }
     }
-}
-
-/// What applying a version would change in the records of its zone, which must exist.
-pub(crate) async fn differences(
-    tx: &mut dyn Tx,
-    served: &Served,
-    now: Timestamp,
-) -> Result<Vec<Write>, StoreError> {
-    let Some(zone) = zones::get_any(tx, served.id).await? else { return Ok(Vec::new()) };
-    Ok(write::plan(tx, &zone, served, now).await?.writes)
 }

@@ -63,7 +63,8 @@ async fn create(
     timers: SoaTimers,
     now: Timestamp,
 ) -> Result<(), Failure> {
-    let project = served.project.clone().ok_or(Failure::Refused("its owner is unknown"))?;
+    let project =
+        served.project.clone().ok_or(Failure::Refused("its owner is unknown; name one with --project"))?;
     if served.is_secondary && served.masters.is_empty() {
         return Err(Failure::Refused("its masters are unknown; create it again"));
     }

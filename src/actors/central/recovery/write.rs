@@ -2,28 +2,25 @@
 
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::soa;
+use ordain_domain::dnssec::newer_copy::breaks_validation;
 use ordain_domain::pool::Pool;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::history::Author;
 use ordain_domain::zone::managed::Write;
-use ordain_domain::zone::recovery::{self, Outcome, Plan, Served};
+use ordain_domain::zone::recovery::{Outcome, Plan, Served};
 use ordain_domain::zone::serial_check::Cause;
 use ordain_domain::zone::{SoaTimers, Zone};
 use ordain_store::repo::next_versions::write_version;
-use ordain_store::repo::recordsets::{self, RecordsetKey};
+use ordain_store::repo::recovered_zones::USER;
 use ordain_store::repo::recovery::Gap;
 use ordain_store::repo::refreshes::Refresh;
-use ordain_store::repo::{dnssec, pools, refreshes, serial_checks, versions, zones};
+use ordain_store::repo::{dnssec, key_holds, pools, recordsets, refreshes, serial_checks, versions, zones};
 use ordain_store::{StoreError, Tx};
 
 use super::{Failure, place};
+use crate::actors::central::repair::differences::plan;
 use crate::actors::central::repair::serials;
 use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::writer::children::needs_delegations;
-
-/// The user that the history shows.
-const USER: &str = "recovery";
-const PAGE_SIZE: u32 = 5000;
 
 /// The caller holds the lock of the zone's name.
 pub(super) async fn apply(
@@ -39,8 +36,11 @@ pub(super) async fn apply(
         pools::get(tx, served.pool_id).await?.ok_or(Failure::Refused("the database lacks its pool"))?;
     let old = zones::lock(tx, served.id).await?;
     let mut zone = place::zone_for(tx, served, timers, now).await?;
-    if served.is_signed && dnssec::get(tx, zone.id).await?.is_none() {
-        return Err(Failure::Refused("the version is signed, and the database has no keys for it"));
+    if served.is_signed && loses_keys(tx, served).await? {
+        return Err(Failure::Refused(
+            "the version is signed with keys that the database lacks; correct the parent's DS records, and add \
+             --key-loss",
+        ));
     }
 
     (zone.ttl, zone.email, zone.timers) = (served.default_ttl, soa::email_of(&soa), timers);
@@ -56,35 +56,15 @@ pub(super) async fn apply(
     if let Some((mut zone, check)) = serial_checks::lock(tx, served.id).await? {
         serials::apply(tx, &mut zone, check, Cause::LostCopy(served.serial), now).await?;
     }
-    let has_same_soa =
-        old.is_some_and(|old| (old.ttl, &old.email, old.timers) == (zone.ttl, &zone.email, timers));
+    let has_same_soa = old.is_some_and(|old| served.has_soa_of(&old));
     Ok(if has_same_soa && !has_new_records { Outcome::Renewed } else { Outcome::Applied })
 }
 
-pub(super) async fn plan(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    served: &Served,
-    now: Timestamp,
-) -> Result<Plan, StoreError> {
-    let delegates = needs_delegations(tx, zone).await?;
-    let mut stored = Vec::new();
-    let mut after = None;
-    loop {
-        let page = recordsets::page_after(tx, zone, after.as_ref(), PAGE_SIZE).await?;
-        after = page.last().map(|last| RecordsetKey::of(&last.name, last.kind));
-        let is_last = page.len() < PAGE_SIZE as usize;
-        stored.extend(page);
-        if is_last {
-            return Ok(recovery::plan(
-                &Zone { ttl: served.default_ttl, ..zone.clone() },
-                stored,
-                served,
-                delegates,
-                now,
-            ));
-        }
-    }
+/// True if publishing the zone would break its validation. A zone with a hold for lost keys waits for its owner's word.
+async fn loses_keys(tx: &mut dyn Tx, served: &Served) -> Result<bool, StoreError> {
+    let state = dnssec::get(tx, served.id).await?;
+    let lacks = state.is_none_or(|state| breaks_validation(&served.dnskeys(), &state.lifecycle.dnskeys()));
+    Ok(lacks && key_holds::get(tx, served.id).await?.is_none())
 }
 
 /// Returns true if a recordset other than the addresses of an alias has changed.

@@ -181,7 +181,11 @@ impl Handle<FindUnknownZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindUnknownZones) -> Result<Vec<Name>, Fault> {
         expect_worker(cx)?;
         let unknown = self.store.read(|tx| Box::pin(published::names_without_zone(tx, &m.0)));
-        Ok(unknown.await?)
+        let unknown = unknown.await?;
+        if let Some(first) = &self.work.publishing.first {
+            first.saver.save_unknown_later(unknown.clone());
+        }
+        Ok(unknown)
     }
 }
 

@@ -1,7 +1,8 @@
 //! Brings name servers back to the database when they have lost a zone or hold versions that the database has lost.
 //!
-//! Not every start is treated as a restore. That would make serials jump and delay changes after each restart, and
-//! would still miss a snapshot that includes memory.
+//! Any start may follow a snapshot, but a round of checks after each would make serials jump. So
+//! [`first_publication`] asks the name servers, and starts a round only if one is ahead. [`saving`] keeps such a server's
+//! version before anything replaces it.
 //!
 //! Three rules decide every repair. Each is a pure function in `domain`:
 //! - Ordain overwrites or removes on a name server only what it can show to be its own. `pool::ownership` decides that
@@ -24,7 +25,11 @@
 //! any other restore or a fail-over they keep their stored status. A new zone replaces the name servers' copy of a
 //! lost one with its name, and a deletion of that name which was pending in the backup removes the copy.
 
+pub(crate) mod differences;
+pub(crate) mod first_publication;
 mod handlers;
+pub(crate) mod name_servers;
 pub(crate) mod newer_copies;
 pub(crate) mod restore;
+pub(crate) mod saving;
 pub(crate) mod serials;

@@ -1,5 +1,5 @@
-//! Acts on the versions of a zone that servers have and the database has lost: holds the zone back if its keys are lost
-//! too, and publishes above secondaries outside the pool.
+//! Acts on the versions of a zone that servers have and the database has lost: saves them, holds the zone back if its
+//! keys are lost too, and publishes above secondaries outside the pool.
 //!
 //! Invariant: a worker reports a newer copy here before it reports the answer that would make central replace it.
 
@@ -11,9 +11,10 @@ use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::threshold::Answer;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::generation::Generation;
-use ordain_domain::zone::serial_check::{Cause, SerialCheck, furthest_ahead};
+use ordain_domain::zone::recovery::Outcome;
+use ordain_domain::zone::serial_check::{Cause, SerialCheck, ahead_of, furthest_ahead};
 use ordain_domain::zone::{Zone, ZoneKind};
-use ordain_store::repo::{dnssec, key_holds, pools, serial_checks, zones};
+use ordain_store::repo::{dnssec, key_holds, pools, recovered_zones, serial_checks, zones};
 use ordain_store::{StoreError, Tx};
 
 use super::serials::apply;
@@ -27,6 +28,11 @@ impl Handle<ReportNewerCopies> for CentralService {
     async fn handle(&self, cx: &Cx, ReportNewerCopies(zones): ReportNewerCopies) -> Result<(), Fault> {
         expect_worker(cx)?;
         for (id, copies) in &zones {
+            if let Some(first) = &self.work.publishing.first {
+                // The audit can find the first sign of a snapshot.
+                first.ask(&[*id]).await?;
+                first.saver.save_reported(*id, copies).await?;
+            }
             let recorded = self.store.transact(|tx| Box::pin(record(tx, *id, copies, self.clock.now())));
             if recorded.await? {
                 self.nudge(cx, *id).await;
@@ -65,7 +71,7 @@ pub(crate) async fn record(
     let stored = key_holds::get(tx, id).await?;
     let is_confirmed =
         stored.as_ref().is_some_and(|(hold, is_confirmed)| *is_confirmed && hold.serial == zone.serial);
-    let old = stored.map(|(hold, _)| hold).filter(|_| check.is_held);
+    let old = stored.filter(|(_, is_confirmed)| !is_confirmed).map(|(hold, _)| hold);
     if let Some(copy) = copies.iter().find(|copy| !is_confirmed && copy.treatment(&facts) == Treatment::Keep)
     {
         let expire = Duration::from_secs(zone.timers.expire.into());
@@ -105,6 +111,14 @@ pub(super) async fn stays_held(
     answers: &[Answer],
     now: Timestamp,
 ) -> Result<bool, StoreError> {
+    if let Some((outcome, _)) = recovered_zones::hold(tx, zone.id).await? {
+        let may_be_ahead =
+            |answer: &Answer| *answer == Answer::Unknown || ahead_of(zone.serial, *answer).is_some();
+        if outcome == Outcome::Failed || answers.is_empty() || answers.iter().any(may_be_ahead) {
+            return show_as_held(tx, zone, now).await.map(|()| true);
+        }
+        recovered_zones::forget_unsaved(tx, zone.pool_id, &zone.name).await?;
+    }
     let Some(hold) = key_holds::in_force(tx, zone.id).await? else { return Ok(false) };
     if !hold.is_over(&own_keys(tx, zone.id).await?, answers, now) {
         return show_as_held(tx, zone, now).await.map(|()| true);

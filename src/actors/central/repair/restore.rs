@@ -40,7 +40,8 @@ async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
     if !identity::record(tx, &found, now).await? || !found.is_restored() {
         return Ok(false);
     }
-    begin_checks(tx, 0, found.is_fail_over(), now).await.map(|()| true)
+    recovery::record_gap(tx, 0, now).await?;
+    begin_checks(tx, found.is_fail_over(), now).await.map(|()| true)
 }
 
 /// Like [`notice`], for a host whose `mark` the database lacks. A snapshot has the stored identity, so only such a host
@@ -53,7 +54,11 @@ pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Res
             recovery::lock(tx).await?;
             let is_new = is_first || recovery::compare(tx, mark).await?.is_some_and(|(own, _)| own < mark);
             if is_new {
-                begin_checks(tx, mark, found.is_fail_over(), now).await?;
+                recovery::record_gap(tx, mark, now).await?;
+            }
+            let is_new = recovery::notice_pause(tx, mark).await? || is_new;
+            if is_new {
+                begin_checks(tx, found.is_fail_over(), now).await?;
             }
             Ok::<_, StoreError>((is_new, recovery::gap_of(tx, mark).await?))
         })
@@ -65,14 +70,12 @@ pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Res
     Ok(gap)
 }
 
-/// Records the gap, which reaches at least to `lost_mark`, and has every zone compared with its name servers.
-async fn begin_checks(
+/// Has every zone compared with its name servers.
+pub(crate) async fn begin_checks(
     tx: &mut dyn Tx,
-    lost_mark: i64,
     is_fail_over: bool,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    recovery::record_gap(tx, lost_mark, now).await?;
     let (pools, lost) = (pools::ids(tx).await?, statuses::time_unused(tx, now).await?);
     serial_checks::begin_round(tx, &pools, serials_to_skip(!is_fail_over, lost)).await?;
     // Most fail-overs lose nothing, so a zone keeps its status unless a name server shows a difference.

@@ -11,6 +11,8 @@ mod staging;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use ordain_config::Settings;
 use ordain_domain::ids::{InstanceId, ProjectId};
 use ordain_domain::time::Timestamp;
@@ -25,6 +27,7 @@ use super::api::work::{self, TransferredSet};
 use super::notifications::Emitter;
 use super::policy::authorize::expect_worker;
 use super::publishing::Publishing;
+use super::repair::name_servers::NameServers;
 use crate::transport::{Cx, Fault, Handle, Message};
 
 /// Memory for one transferred zone that is arriving in parts. Workers limit it with `worker.xfr.max_size`.
@@ -72,6 +75,11 @@ impl ZoneWork {
             publishing,
             restored_at: Mutex::default(),
         }
+    }
+
+    /// Has `servers` asked before each zone's first publication.
+    pub(super) fn asking(self, servers: Option<Arc<NameServers>>) -> Self {
+        Self { publishing: self.publishing.asking(servers), ..self }
     }
 
     /// Waits until `project` may store a large transfer. On SQLite a project stores one at a time, so that another

@@ -5,7 +5,6 @@
 
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::policy::Target;
-use ordain_domain::dnssec::newer_copy::KeyHold;
 use ordain_domain::pool::{Nameserver, Pool, designate};
 use ordain_domain::service::problems::servers::sources;
 use ordain_domain::time::Timestamp;
@@ -14,7 +13,9 @@ use ordain_domain::zone::status::Status;
 use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_store::repo::nameserver_states::{self, NameserverState};
 use ordain_store::repo::refreshes::{self, Refresh};
-use ordain_store::repo::{dnssec, key_holds, pools, recordsets, serial_checks, zone_problems};
+use ordain_store::repo::{
+    dnssec, key_holds, pools, recordsets, recovered_zones, serial_checks, zone_problems,
+};
 use ordain_store::{StoreError, Tx};
 
 use super::apex_ns::server_names;
@@ -117,6 +118,9 @@ pub(crate) async fn detailed_reason(
     Ok(Observations::load(tx, zone, pool).await?.reason())
 }
 
+const RECOVERY_HOLD: &str = "the database has lost a newer version of the zone, which publishing would replace; an operator must \
+    decide with `ordain db recover`";
+
 /// What is stored about one zone's propagation.
 struct Observations<'z> {
     zone: &'z Zone,
@@ -125,7 +129,8 @@ struct Observations<'z> {
     problems: Vec<(Problem, Timestamp)>,
     refresh: Option<Refresh>,
     signing_error: Option<String>,
-    hold: Option<KeyHold>,
+    /// Why the zone is not published.
+    hold: Option<String>,
     /// What a Designate among the targets cannot store of a zone that lags.
     unstorable: Option<String>,
     with_details: bool,
@@ -147,6 +152,10 @@ impl<'z> Observations<'z> {
             None => None,
         };
         let signing_error = signing.and_then(|state| state.error);
+        let hold = match key_holds::in_force(tx, zone.id).await? {
+            Some(hold) => Some(hold.describe()),
+            None => recovered_zones::hold(tx, zone.id).await?.map(|_| String::from(RECOVERY_HOLD)),
+        };
         Ok(Self {
             zone,
             pool,
@@ -154,7 +163,7 @@ impl<'z> Observations<'z> {
             problems,
             refresh,
             signing_error,
-            hold: key_holds::in_force(tx, zone.id).await?,
+            hold,
             unstorable,
             with_details: true,
         })
@@ -182,7 +191,7 @@ impl<'z> Observations<'z> {
         let status = self.zone.progress.status;
         let Some(pool) = &self.pool else { return Some("the zone's pool does not exist".into()) };
         if let Some(hold) = self.hold.as_ref().filter(|_| !self.zone.progress.is_deleting()) {
-            return Some(hold.describe());
+            return Some(hold.clone());
         }
         if status == Status::Active {
             // A secondary zone stays ACTIVE until it expires, however its refreshes end.

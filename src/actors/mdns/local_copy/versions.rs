@@ -140,6 +140,7 @@ fn read(file: &CopyFile, id: ZoneId, has_expiry: bool) -> Result<Option<Served>,
         is_secondary,
         masters,
         sets,
+        found_at: None,
     }))
 }
 

@@ -134,6 +134,10 @@ impl Writer {
         let Some((deployment, followed)) = copy.followed.lock().clone() else { return Ok(()) };
         copy.loader.changed().move_into(&mut self.due);
         let is_damaged = copy.stored.lock().damage.is_some();
+        // The host may yet refuse a database with another id.
+        if copy.expected.lock().as_ref().is_some_and(|(id, _)| !id.is_empty() && *id != deployment) {
+            return Ok(());
+        }
         if has_database && (self.progress.is_none() || is_damaged) {
             self.open().await?;
         }

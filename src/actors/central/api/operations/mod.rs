@@ -2,6 +2,7 @@
 
 pub(crate) mod alarms;
 pub mod deployment;
+pub(crate) mod deposits;
 pub mod inbox;
 pub mod leases;
 pub mod outbox;
