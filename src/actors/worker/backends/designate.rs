@@ -13,6 +13,7 @@ use ordain_config::{KeystoneConfig, Settings};
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 use ordain_domain::pool::Target;
+use ordain_domain::service::deposit::{Change, Page};
 use ordain_domain::time::Timestamp;
 use ordain_remote::http::{ProxyError, encoded};
 use ordain_remote::keystone::{Keystone, KeystoneError};
@@ -80,6 +81,35 @@ pub(crate) async fn second_server_time(target: &Target, clock: Clock) -> Option<
     Some(Timestamp::from_micros(date.as_microsecond()))
 }
 
+/// The deposit of this deployment on a second server.
+#[derive(Debug)]
+pub(crate) struct DepositClient {
+    server: Designate,
+    path: String,
+}
+
+impl DepositClient {
+    pub(crate) fn new(target: &Target, id: &str, clock: Clock) -> Result<Self, BackendError> {
+        Ok(Self { server: Designate::new(target, clock)?, path: format!("deposits/{}", encoded(id)) })
+    }
+
+    /// Returns the head, and with `after` the next entries. `None` if the server keeps no deposits, as Designate.
+    pub(crate) async fn read(&self, after: Option<&str>) -> Result<Option<Page>, BackendError> {
+        let query = after.map(|name| format!("?after={}", encoded(name))).unwrap_or_default();
+        self.server.send_to(Method::GET, &format!("{}{query}", self.path), None).await?.json_if_found()
+    }
+
+    /// Returns false if the deposit has another head than the change expects.
+    pub(crate) async fn write(&self, change: &Change) -> Result<bool, BackendError> {
+        #[derive(Deserialize)]
+        struct Written {
+            is_stored: bool,
+        }
+        let response = self.server.send_to(Method::POST, &self.path, Some(&json!(change))).await?;
+        Ok(response.json::<Written>()?.is_stored)
+    }
+}
+
 impl Designate {
     pub(super) fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
         let options = Options(target);
@@ -133,12 +163,22 @@ impl Designate {
         Ok((endpoint.ok_or_else(|| BackendError::misconfigured(missing()))?, token))
     }
 
-    /// Sends a request below `/v2/zones`, and once more with a new token after a 401.
+    /// Sends a request below `/v2/zones`.
     async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response, BackendError> {
+        self.send_to(method, &format!("zones{path}"), body).await
+    }
+
+    /// Sends a request below `/v2/`, and once more with a new token after a 401.
+    async fn send_to(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Response, BackendError> {
         let mut expired = None;
         loop {
             let (endpoint, token) = self.session(expired.as_ref()).await?;
-            let url = format!("{}/v2/zones{path}", endpoint.trim_end_matches('/').trim_end_matches("/v2"));
+            let url = format!("{}/v2/{path}", endpoint.trim_end_matches('/').trim_end_matches("/v2"));
             let credential = (HeaderName::from_static("x-auth-token"), token.clone());
             let response = self.client.send(method.clone(), &url, Some(credential), body).await?;
             if !response.is(StatusCode::UNAUTHORIZED) || expired.replace(token).is_some() {

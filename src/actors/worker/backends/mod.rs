@@ -57,7 +57,7 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 pub(crate) use self::bind9::Bind9;
-pub(crate) use self::designate::{is_second_server, second_server_time};
+pub(crate) use self::designate::{DepositClient, is_second_server, second_server_time};
 pub(crate) use self::fake::FakeBackend;
 #[cfg(test)]
 pub(crate) use self::fake::Script;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use hickory_proto::rr::{RData, Record, RecordType};
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
+use ordain_domain::dns::serial::Serial;
 use ordain_domain::ids::{TsigKeyId, ZoneId};
 use ordain_domain::pool::Nameserver;
 use ordain_domain::pool::outside::Notified;
@@ -20,7 +21,7 @@ use tokio::task::AbortHandle;
 use super::context::PropagationContext;
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
-use crate::dns::client::{Notify, NotifyPolicy};
+use crate::dns::client::{Notify, NotifyPolicy, PollAnswer};
 
 /// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
 const MAX_ATTEMPTS: u32 = 4;
@@ -124,8 +125,14 @@ impl NotifySender {
         self.accepting.lock().contains(server)
     }
 
-    /// Asks these targets to transfer the zone, unless the previous request is still running.
-    pub(crate) fn request_transfers(&mut self, targets: Vec<Arc<BoundTarget>>, zone: &ZoneSpec) {
+    /// Asks these targets to transfer the zone, unless the previous request is still running. A server takes even a lower
+    /// serial on such a request, so one that is ahead of `published`, or may be, is not asked.
+    pub(crate) fn request_transfers(
+        &mut self,
+        targets: Vec<Arc<BoundTarget>>,
+        zone: &ZoneSpec,
+        published: Option<Serial>,
+    ) {
         if targets.is_empty() || self.transfer_request.as_ref().is_some_and(|running| !running.is_finished())
         {
             return;
@@ -133,6 +140,16 @@ impl NotifySender {
         let (ctx, zone) = (Arc::clone(&self.ctx), zone.clone());
         let task = async move {
             for bound in targets {
+                let at = bound.target.notify_at();
+                match ctx.stop.run_until_cancelled(ctx.poll(&at, bound.target.tsigkey_id, &zone.name)).await {
+                    None | Some(PollAnswer::NoAnswer(_)) => continue,
+                    Some(PollAnswer::Serial(served))
+                        if published.is_some_and(|own| !own.is_at_least(served)) =>
+                    {
+                        continue;
+                    }
+                    Some(_) => {}
+                }
                 let request = bound.retransfer(&zone, ctx.config.target_timeout);
                 if let Some(Err(error)) = ctx.stop.run_until_cancelled(request).await {
                     tracing::debug!(zone = %zone.name, target_id = %bound.target.id, %error, "transfer request failed");

@@ -430,7 +430,8 @@ impl Propagation {
                     || (pool.joined_server(target).is_some() && self.notifier.was_accepted_by(&at))
             };
             let lagging = targets.filter(|bound| !is_spared(&bound.target)).cloned().collect();
-            self.notifier.request_transfers(lagging, &self.zone);
+            let published = self.published();
+            self.notifier.request_transfers(lagging, &self.zone, published);
         }
         self.repeat_catalog();
     }

@@ -32,7 +32,10 @@ async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_misses_n
         (false, 10, ServerBehaviour::Normal, 0),
         (false, 9, ServerBehaviour::Normal, 1),
         (true, 9, ServerBehaviour::Normal, 0),
-        (true, 9, ServerBehaviour::Silent, 1),
+        (true, 9, ServerBehaviour::Refusing, 1),
+        // The request would replace a version that the database may have lost.
+        (false, 11, ServerBehaviour::Normal, 0),
+        (true, 9, ServerBehaviour::Silent, 0),
     ] {
         let mut fx = Fixture::new(2, |_| {}).await;
         let requests = Arc::new(Requests::default());
