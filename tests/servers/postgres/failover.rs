@@ -142,6 +142,15 @@ async fn former_primary_is_refused_but_another_system_is_not() {
 }
 
 #[tokio::test]
+async fn empty_database_gets_no_connection_that_could_outlast_the_load_of_a_dump() {
+    let url = Postgres::shared().database().await;
+    let store = Store::open(&url).await.unwrap();
+    store.timeline().unwrap().expect_mark("deployment", 1);
+    assert!(store.check().await.unwrap_err().to_string().contains("gone back"));
+    assert!(store.timeline().unwrap().has_refused_mark());
+}
+
+#[tokio::test]
 async fn new_process_takes_the_later_of_two_primaries() {
     let (old, unrelated) = (Postgres::start(&["fsync=off"]), Postgres::shared());
     let new = old.replica();

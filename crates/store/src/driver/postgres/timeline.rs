@@ -32,8 +32,8 @@ const REFUSAL: &str = "DO $$ BEGIN RAISE cannot_connect_now USING MESSAGE = 'thi
 const OLDER_REFUSAL: &str = "DO $$ BEGIN RAISE cannot_connect_now USING MESSAGE = 'this database has gone back, and \
     Ordain is repairing it'; END $$";
 const ACCEPTED_AT: &str = "SELECT accepted_at FROM database_mark";
-/// A standby may always lag, so its mark is not compared.
-const DEPLOYMENT: &str = "SELECT database_id FROM deployment WHERE id = 1 AND NOT pg_is_in_recovery()";
+const DEPLOYMENT: &str = "SELECT database_id FROM deployment WHERE id = 1";
+const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
 /// The primary of the latest connection. Its timeline goes back only with another system, as after a restore from a
 /// dump.
@@ -89,7 +89,7 @@ impl Timeline {
         self.0.latest.send_replace(primary);
     }
 
-    /// Refuses new connections to a database of this deployment that lacks the mark. An empty id refuses none.
+    /// Refuses new connections to any database but one of this deployment that has the mark. An empty id refuses none.
     pub fn expect_mark(&self, deployment: &str, mark: i64) {
         *self.0.expected.lock() = (!deployment.is_empty()).then(|| (deployment.to_owned(), mark));
         self.0.has_refused_mark.store(false, Ordering::Relaxed);
@@ -100,12 +100,14 @@ impl Timeline {
         self.0.has_refused_mark.load(Ordering::Relaxed)
     }
 
-    /// A dump of an earlier release has no mark, so a query that fails counts too.
+    /// An empty database and a dump of an earlier release have no mark, so a query that fails counts too. A connection to
+    /// an empty database would stay in the pool while a dump is loaded. A standby may always lag.
     async fn lacks_mark(&self, client: &Client) -> bool {
         let Some((deployment, mark)) = self.0.expected.lock().clone() else { return false };
         let sql = format!("SELECT {}", has_mark(&mark.to_string()));
         let (found, has_mark) = join(value_of(client, DEPLOYMENT), value_of(client, &sql)).await;
-        found == Some(deployment) && has_mark.is_none_or(|answer| answer != "t")
+        let is_whole = found == Some(deployment) && has_mark.as_deref() == Some("t");
+        !is_whole && value_of(client, IS_STANDBY).await.as_deref() == Some("f")
     }
 
     /// Reads the timeline of a new connection, and sends it to `own`. A standby has none, nor has a server that denies
