@@ -90,7 +90,7 @@ pub mod deployment {
     }
 
     pub mod recovery {
-        pub use crate::deployment::recovery::commands::{Request, go_back, recover};
+        pub use crate::deployment::recovery::commands::{Choice, Request, go_back, recover};
     }
 
     pub mod cluster {

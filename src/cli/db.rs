@@ -110,7 +110,8 @@ impl Db {
                 state_folder::find(&mut settings);
                 let pools = super::init::replacement_pools(from.own_file().as_deref(), &settings)?;
                 super::run_in_system(async move {
-                    accept_empty(&settings, &open_store(&settings).await?, &pools).await?;
+                    let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
+                    accept_empty(&settings, &open_store(&settings).await?, &pools, &print).await?;
                     super::print_stdout(
                         "accepted; on PostgreSQL, the hosts recover the zones from their local copies. Make new API \
                          tokens with `ordain token create`\n",

@@ -1,25 +1,42 @@
 //! `ordain db recover`.
 
-use clap::Args;
-use ordain::internal::deployment::recovery::{Request, recover};
+use clap::{ArgGroup, Args};
+use ordain::internal::deployment::recovery::{Choice, Request, recover};
 use ordain_domain::dns::name::Name;
+use ordain_domain::ids::ProjectId;
 
 use super::{Configured, state_folder};
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("zones")), group(ArgGroup::new("decision")))]
 pub(super) struct Recover {
     /// Show how the saved version of this zone differs from the database's.
-    #[arg(value_parser = absolute)]
+    #[arg(value_parser = absolute, group = "zones")]
     zone: Option<Name>,
-    /// Give the zone the records of its saved version.
-    #[arg(long, requires = "zone", conflicts_with = "dismiss")]
+    /// Apply or dismiss the versions of all zones.
+    #[arg(long, group = "zones", requires = "decision")]
+    all: bool,
+    /// Give the zone the records of its saved version, except those written since.
+    #[arg(long, requires = "zones", group = "decision")]
     apply: bool,
-    /// Delete the zone's saved version. Without a zone, end the report of all that needs no decision.
-    #[arg(long)]
+    /// Give up the zone's version. Without a zone, end the report of all that needs no decision.
+    #[arg(long, group = "decision")]
     dismiss: bool,
-    /// Let the hosts use a former primary of PostgreSQL, because the promoted server is lost.
-    #[arg(long, conflicts_with_all = ["zone", "dismiss"])]
+    /// The owner of a zone that only an outside name server had.
+    #[arg(long, requires = "apply")]
+    project: Option<String>,
+    /// Apply a signed version although its keys are lost. The zone fails validation while its parent has their DS records.
+    #[arg(long, requires = "apply")]
+    key_loss: bool,
+    /// Revoke all tokens, update keys, shares and transfer offers, after a restore that no ledger has survived.
+    #[arg(long, conflicts_with_all = ["zones", "decision", "former_primary"])]
+    revoke_credentials: bool,
+    /// Use a former primary of PostgreSQL, or a replaced first server, because its successor is lost.
+    #[arg(long, conflicts_with_all = ["zones", "decision"])]
     former_primary: bool,
+    /// Use another deployment's dump that has replaced the database.
+    #[arg(long, conflicts_with_all = ["zones", "decision", "former_primary", "revoke_credentials"])]
+    other_database: bool,
     #[command(flatten)]
     from: Configured,
 }
@@ -33,10 +50,16 @@ impl Recover {
         let mut settings = self.from.load()?;
         state_folder::find(&mut settings);
         let request = match self.zone {
+            _ if self.dismiss && self.all => Request::DismissAll,
             zone if self.dismiss => Request::Dismiss(zone),
-            Some(zone) if self.apply => Request::Apply(zone),
+            zone if self.apply => {
+                let project = self.project.map(ProjectId::new);
+                Request::Apply(Choice { zone, project, accepts_key_loss: self.key_loss })
+            }
             Some(zone) => Request::Show(zone),
             None if self.former_primary => Request::AcceptFormerPrimary,
+            None if self.revoke_credentials => Request::RevokeCredentials,
+            None if self.other_database => Request::AcceptOtherDatabase,
             None => Request::List,
         };
         let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));

@@ -13,6 +13,7 @@ pub(crate) mod cluster;
 mod comparison;
 pub(crate) mod connect;
 pub(crate) mod controls;
+mod deposit;
 pub(crate) mod doctor;
 pub(crate) mod ephemeral;
 mod error;
@@ -68,6 +69,7 @@ pub use self::pools::read_with as read_pools_with;
 pub use self::service_list::{ServiceName, Services};
 use self::services::Assembly;
 pub use self::services::sink::SinkOptions;
+use crate::actors::central::repair::name_servers::{NameServers, Unconfirmed};
 use crate::actors::worker::backends::Backends;
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
@@ -111,6 +113,18 @@ impl Dependencies {
             store: None,
             transport: None,
         }
+    }
+
+    fn name_servers(&self, settings: &Settings, store: &Store, unconfirmed: Unconfirmed) -> Arc<NameServers> {
+        let Self { clock, exchange, transfers, .. } = self;
+        NameServers::new(
+            settings,
+            store.clone(),
+            *clock,
+            Arc::clone(exchange),
+            Arc::clone(transfers),
+            unconfirmed,
+        )
     }
 }
 

@@ -25,6 +25,9 @@ pub(super) struct Remembered {
     pub(super) deployment: String,
     pub(super) mark: i64,
     pub(super) primary: Primary,
+    /// Where the configuration has led, without a password.
+    #[serde(default)]
+    pub(super) location: String,
 }
 
 #[derive(Debug, Clone)]

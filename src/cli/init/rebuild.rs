@@ -4,6 +4,7 @@
 //! - The backup and the key are checked on a private copy before any file is created, and no file is replaced.
 //! - The service's user wrote the archive, so it alone cannot make root create files outside the two folders.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -46,7 +47,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
         }
     };
     let (token, token_file) = (SecretToken::of(rand::random()), init.config.with_file_name("admin.token"));
-    let content = restored(&config, backup, init, &token)?;
+    let (content, recovered) = restored(&config, backup, &others, init, &token)?;
 
     let mut files = NewFiles::new(&init.data_dir);
     files.add(file, content, Access::ServiceOwns);
@@ -74,7 +75,7 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
         ));
     }
     Ok(format!(
-        "{written}{} has a new admin token. The database has the records of the backup.\n\n{}\
+        "{written}{} has a new admin token. The database has the records of the backup.\n{recovered}\n{}\
          This server does not start while the old one runs. Stop the old one, and then start or restart this one.\n\
          If the start does not return, press Ctrl-C and run `ordain status`.\n\n",
         token_file.display(),
@@ -97,21 +98,31 @@ fn keys(line: &str) -> Vec<String> {
     words.filter(|word| word.contains(':')).map(String::from).collect()
 }
 
-/// Returns the content of the new database, which also accepts `token`.
-fn restored(config: &Settings, backup: &Path, init: &Init, token: &SecretToken) -> anyhow::Result<Vec<u8>> {
+/// Returns the content of the new database, which also accepts `token`, and the lines about the recovered zones.
+fn restored(
+    config: &Settings,
+    backup: &Path,
+    files: &[archive::Entry],
+    init: &Init,
+    token: &SecretToken,
+) -> anyhow::Result<(Vec<u8>, String)> {
     let folder = database::private_folder()?;
     let (draft, mut config, mut options) =
         (folder.path().join("draft.db"), config.clone(), RestoreOptions::default());
     config.database.url = DatabaseUrl::SqliteFile(draft.clone());
     options.ignores_secrets = init.ignore_secrets;
     options.revokes_credentials = init.revoke_credentials;
+    options.pending_files = files.iter().map(|file| (file.path.clone(), file.content.clone())).collect();
+    let recovered = RefCell::new(Vec::new());
     // The restore's other lines compare the backup with a database that does not exist here.
     let print = |line: &str| {
         if let Some(problem) = line.strip_prefix("problem: ").or_else(|| line.strip_prefix("warning: ")) {
             warn(problem);
+        } else if line.starts_with("recovered ") {
+            recovered.borrow_mut().push(format!("{line}\n"));
         }
     };
     run_in_system(async { Ok(restore(&config, backup, options, &print).await?) })?;
     let name = format!("admin-{:08x}", rand::random::<u32>());
-    database::with_token(&draft, &name, "admin", token)
+    Ok((database::with_token(&draft, &name, "admin", token)?, recovered.take().concat()))
 }

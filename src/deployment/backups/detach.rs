@@ -4,6 +4,7 @@ use futures::future::LocalBoxFuture;
 use ordain_config::Settings;
 use ordain_store::Store;
 use ordain_store::repo::admin::deployment;
+use ordain_store::repo::recovery;
 
 use super::BackupError;
 use crate::actors::central::repair::restore;
@@ -31,6 +32,8 @@ pub fn detach<'a>(
             )));
         }
         restore::notice(store, real.clock.now()).await?;
+        // The hosts that have used this database must not take its new id for a wrong dump.
+        store.transact(|tx| Box::pin(recovery::accept(tx, real.clock.now()))).await?;
         Ok(store.transact(|tx| Box::pin(deployment::detach(tx))).await?)
     })
 }

@@ -1,44 +1,61 @@
-//! Applies the ledger to the private copy of a backup, from the database that is replaced and from the state folder.
+//! Applies the ledger to the private copy of a backup, from the database that is replaced, the state folder and the
+//! second server.
 //!
-//! Invariant: both sources are only read, and count only if they are of the backup's deployment.
+//! Invariant: all sources are only read, and count only if they are of the backup's deployment.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordain_config::Settings;
 use ordain_domain::ids::ZoneId;
+use ordain_domain::service::deposit::Head;
+use ordain_domain::service::guards::identity::{Age, age_by_deposit};
 use ordain_domain::service::ledger::{Kind, Stamp, Subject};
 use ordain_runtime::clock::Clock;
 use ordain_store::contents::Contents;
+use ordain_store::repo::admin::deployment;
 use ordain_store::repo::ledger::states::Signing;
 use ordain_store::repo::ledger::{self, BATCH_SIZE, Fact};
-use ordain_store::repo::zones;
+use ordain_store::repo::{identity, recovery, zones};
 use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, Tx};
 
 use super::{BackupError, KeyChoice, Print, PrivateCopy};
 use crate::actors::central::ledger::{Applied, enforce};
+use crate::deployment::deposit::Deposit;
 use crate::deployment::ledger::{LedgerError, LedgerFile};
-use crate::deployment::served_database;
+use crate::deployment::served_database::{self, ServedDatabase};
 
 /// The newest fact about each subject.
 pub(super) type Facts = BTreeMap<Subject, Fact>;
 
-/// Reads the ledgers that have survived. The result is empty if there is none, because each has a fact about a pool.
+pub(super) struct Survivors {
+    /// Empty if no ledger has survived, because each has a fact about a pool.
+    pub(super) facts: Facts,
+    /// The database that is replaced has all that the name servers have, so the restore is on purpose.
+    pub(super) is_whole: bool,
+}
+
 pub(super) async fn read(
     config: &Settings,
     database: &Unused,
     backup: &Store,
+    deposit: &Deposit,
     print: Print<'_>,
-) -> Result<Facts, BackupError> {
+) -> Result<Survivors, BackupError> {
     let (_, mut deployment) = backup.read(|tx| Box::pin(ledger::newest(tx))).await?;
     let mut found = Vec::new();
+    let mut is_whole = false;
     if let Some(replaced) = PrivateCopy::of_unused(config, database).await? {
         let (_, id) = replaced.store.read(|tx| Box::pin(ledger::newest(tx))).await?;
         // The backup of an early release has no id.
         deployment = deployment.or_else(|| id.clone());
         if id == deployment {
             found = replaced.store.read(|tx| Box::pin(load_all(tx))).await?;
+            let remembered = ServedDatabase::load(config).remembered;
+            let own_mark = if id == Some(remembered.deployment) { remembered.mark } else { 0 };
+            let head = Head { mark: deposit.head.mark.max(own_mark), ..deposit.head };
+            is_whole = replaced.store.read(|tx| Box::pin(has_all(tx, head))).await?;
         }
     }
     if let (Some(folder), Some(deployment)) = (served_database::state_folder(config), deployment) {
@@ -49,12 +66,25 @@ pub(super) async fn read(
         }
     }
     let mut facts = Facts::new();
-    for fact in found {
+    for fact in found.into_iter().chain(deposit.facts.iter().cloned()) {
         if fact.stamp.enters_database(facts.get(&fact.subject).map(|known| known.stamp)) {
             facts.insert(fact.subject, fact);
         }
     }
-    Ok(facts)
+    Ok(Survivors { facts, is_whole })
+}
+
+/// True unless the database has no zones, or has lost by accident what a host has seen up to this head.
+async fn has_all(tx: &mut dyn Tx, head: Head) -> Result<bool, StoreError> {
+    let has_mark = if identity::get(tx).await?.is_restored() {
+        recovery::is_going_back(tx).await?
+    } else {
+        recovery::compare(tx, head.mark).await?.is_none_or(|(_, has_mark)| has_mark)
+            || recovery::gap_of(tx, head.mark).await?.is_some_and(|gap| gap.is_deliberate)
+    };
+    let incarnation = recovery::incarnation(tx, Clock::system().now()).await?;
+    let has_zones = deployment::contents(tx).await?.has_zones == Some(true);
+    Ok(has_zones && age_by_deposit(incarnation, head, has_mark) == Age::Current)
 }
 
 async fn load_all(tx: &mut dyn Tx) -> Result<Vec<Fact>, StoreError> {

@@ -25,6 +25,7 @@ pub(super) use self::drill::schema_error;
 pub use self::export_copy::export_copy;
 pub use self::record::record_backup;
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
+pub(super) use self::restore::{print_credentials, revoke_all};
 use super::{StartError, open_store};
 
 /// Receives the lines that a command prints.

@@ -2,10 +2,13 @@
 //!
 //! Invariants:
 //! - Everything is checked and prepared on a private copy. The database is touched only by the last step.
-//! - Records go back, but access, keys and pools do not, as far as a ledger has survived.
+//! - Access, keys and pools do not go back, as far as a ledger has survived.
+//! - Records go back only over a database that is still whole. Otherwise the name servers' newer versions are applied.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
@@ -18,8 +21,13 @@ use ordain_store::repo::recovery;
 use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, backup_sqlite, key_check};
 
+use super::ledger::Survivors;
 use super::record::record_restored;
 use super::{BackupError, Print, PrivateCopy, failed, ledger};
+use crate::actors::central::repair::saving::Saver;
+use crate::deployment::recovery::save_lost_versions;
+use crate::deployment::recovery::saved::{self, Choice};
+use crate::deployment::{Dependencies, deposit};
 
 const MAX_PRINTED_NAMES: usize = 50;
 
@@ -35,7 +43,8 @@ pub enum KeyChoice {
 }
 
 /// The choices for [`restore`].
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Clone, Default)]
+#[expect(missing_debug_implementations, reason = "the files may have private keys")]
 #[non_exhaustive]
 pub struct RestoreOptions {
     /// Only check and report.
@@ -45,6 +54,8 @@ pub struct RestoreOptions {
     pub ignores_secrets: bool,
     /// End every token, update key, share and transfer offer, and the TSIG keys that no server depends on.
     pub revokes_credentials: bool,
+    /// The files that a rebuild has yet to create. One may be the second server's certificate.
+    pub pending_files: BTreeMap<PathBuf, Vec<u8>>,
 }
 
 /// Replaces the configured database by the backup in `file`, and keeps the old one under another name.
@@ -80,9 +91,19 @@ pub fn restore<'a>(
             Some(current) => print_losses(current, &backup, print),
             None => print("the database is missing or cannot be read, so what the backup lacks is unknown"),
         }
-        let facts = ledger::read(config, &database, &copy.store, print).await?;
+        let clock = Clock::system();
+        let began_at = clock.now();
+        let (deposit, failures) = deposit::newest(&copy.store, clock, &options.pending_files).await?;
+        print_lines("warning: ", &failures, print);
+        let Survivors { facts, is_whole } =
+            ledger::read(config, &database, &copy.store, &deposit, print).await?;
         let has_ledger = !facts.is_empty();
-        copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        if is_whole {
+            copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        } else {
+            let saver = Saver::new(Dependencies::real().name_servers(config, &copy.store, Arc::default()));
+            save_lost_versions(&copy.store, clock, &saver, &deposit, None).await?;
+        }
         let applied = ledger::apply(&copy.store, facts, options.dnssec_keys, current.as_ref()).await?;
         let secrets = key_check::unreadable_secrets(&copy.store).await?.problems;
         secrets.iter().for_each(|problem| print(&format!("problem: {problem}")));
@@ -93,10 +114,17 @@ pub fn restore<'a>(
         }
         print_lines("", &applied.changes, print);
         print_lines("warning: ", &applied.failures, print);
+        if is_whole {
+            // Signing may have used up the first announcement, and the start records a gap of its own.
+            copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        } else {
+            saved::apply(&copy.store, &Choice::default(), began_at, print).await?;
+        }
         if options.revokes_credentials {
             revoke_all(&copy.store, print).await?;
         } else if !has_ledger {
             print_credentials(&copy.store, print).await?;
+            copy.store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, true))).await?;
         }
         if let Some(current) = &current {
             print_access(current, &Contents::of_file(&copied).map_err(failed("read", file))?, print);
@@ -146,7 +174,7 @@ fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
     })
 }
 
-async fn revoke_all(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
+pub(in crate::deployment) async fn revoke_all(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
     let ended = store.transact(|tx| Box::pin(credentials::end_all(tx))).await?;
     print(&format!("revoked {}", counted(&ended)));
     let kept = store.read(|tx| Box::pin(credentials::in_force(tx, Clock::system().now()))).await?;
@@ -159,14 +187,17 @@ async fn revoke_all(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-async fn print_credentials(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
+pub(in crate::deployment) async fn print_credentials(
+    store: &Store,
+    print: Print<'_>,
+) -> Result<(), StoreError> {
     print(
         "warning: no ledger has survived, so revocations, transfers and new DNSSEC keys since the backup are unknown",
     );
     let found = store.read(|tx| Box::pin(credentials::in_force(tx, Clock::system().now()))).await?;
     if !found.is_empty() {
         print(&format!("warning: these credentials will work {}", counted(&found)));
-        print("warning: to revoke them all, run `ordain db restore` with --revoke-credentials");
+        print("warning: to revoke them all, run `ordain db recover --revoke-credentials`");
     }
     Ok(())
 }

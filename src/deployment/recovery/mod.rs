@@ -1,4 +1,5 @@
 //! Repairs a database that has gone back, from what one host remembers: its ledger first, and then its local copy.
+//! A first server has no copy, and does the same from its deposit on the second server.
 //!
 //! Each host whose mark the database lacks does this by itself, and uses the database only afterwards. So a host never
 //! serves less than it has served, whatever the others know.
@@ -6,21 +7,30 @@
 //! Invariant: every step may be interrupted and repeated, also by several hosts at once.
 
 pub(crate) mod commands;
+pub(super) mod saved;
 
+use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::recovery::Witness;
 use ordain_runtime::clock::Clock;
+use ordain_store::repo::ledger::{self, BATCH_SIZE};
+use ordain_store::repo::recovered_zones::put_returned;
 use ordain_store::repo::recovery::{self, Gap};
 use ordain_store::repo::zone_states;
 use ordain_store::{Store, StoreError};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use super::ledger::{LedgerError, LedgerFile};
+use super::deposit::Deposit;
+use super::ledger::{Applied, LedgerError, LedgerFile};
+use crate::actors::central::ledger::enforce;
 use crate::actors::central::recovery::Recovery;
 use crate::actors::central::repair::restore;
+use crate::actors::central::repair::saving::Saver;
 use crate::actors::mdns::local_copy::{CopyError, LocalCopy};
 
 const PAGE_SIZE: u32 = 1000;
@@ -50,15 +60,21 @@ pub(super) struct Memory<'a> {
     pub(super) mark: i64,
     pub(super) ledger: &'a mut LedgerFile,
     pub(super) copy: Option<&'a LocalCopy>,
+    pub(super) saver: &'a Arc<Saver>,
     /// Other processes may have a local copy.
     pub(super) expects_copies: bool,
 }
 
 /// `store` must not be subject to the process's permissions.
 pub(super) async fn recover(store: &Store, clock: Clock, memory: Memory<'_>) -> Result<(), RecoveryError> {
-    let Memory { host, deployment, mark, ledger, copy, expects_copies } = memory;
+    let Memory { host, deployment, mark, ledger, copy, saver, expects_copies } = memory;
     let Some(gap) = restore::notice_lost(store, mark, clock.now()).await? else { return Ok(()) };
+    // The ledger has zones signed again, and their new serials would pass those of the name servers.
+    if !expects_copies && !gap.is_deliberate {
+        saver.save_all(Vec::new()).await?;
+    }
     apply_ledger(store, clock, ledger, deployment).await?;
+    store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, false))).await?;
     if gap.is_deliberate {
         return Ok(());
     }
@@ -90,14 +106,70 @@ pub(super) async fn apply_ledger(
     ledger: &mut LedgerFile,
     deployment: &str,
 ) -> Result<(), LedgerError> {
-    let applied = ledger.apply(store, deployment, clock).await?;
+    log(&ledger.apply(store, deployment, clock).await?);
+    Ok(())
+}
+
+/// Like [`recover`], from what a second server has. Its versions of zones are only saved. `sent` is the mark up to
+/// which this process has written the deposit.
+pub(super) async fn recover_from_deposit(
+    store: &Store,
+    clock: Clock,
+    saver: &Arc<Saver>,
+    deposit: Deposit,
+    sent: Option<i64>,
+) -> Result<(), StoreError> {
+    save_lost_versions(store, clock, saver, &deposit, sent).await?;
+    for batch in deposit.facts.chunks(BATCH_SIZE) {
+        store.transact(|tx| Box::pin(ledger::merge(tx, batch))).await?;
+    }
+    log(&enforce(store, clock).await?);
+    if !deposit.facts.is_empty() {
+        store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, false))).await?;
+    }
+    Ok(())
+}
+
+/// Records the gap that `deposit` shows, and saves what the name servers have beyond the database.
+pub(super) async fn save_lost_versions(
+    store: &Store,
+    clock: Clock,
+    saver: &Arc<Saver>,
+    deposit: &Deposit,
+    sent: Option<i64>,
+) -> Result<(), StoreError> {
+    let gap = restore::notice_lost(store, deposit.head.mark, clock.now()).await?;
+    if gap.is_some_and(|gap| gap.is_deliberate) {
+        return Ok(());
+    }
+    if gap.is_none() && sent.is_some() {
+        store.transact(|tx| Box::pin(restore::begin_checks(tx, false, clock.now()))).await?;
+    }
+    let kept = gap.map(|gap| gap.kept_mark).into_iter().chain(sent).min().unwrap_or(i64::MAX);
+    saver.save_all(deposit.notes.iter().filter(|note| note.position > kept).cloned().collect()).await?;
+    let Some(gap) = gap.as_ref().filter(|_| !deposit.notes.is_empty()) else { return Ok(()) };
+    let noted = HashSet::<ZoneId>::from_iter(deposit.notes.iter().map(|note| note.id));
+    let known_until = Timestamp::from_micros(deposit.head.mark);
+    let mut after = None;
+    loop {
+        let page = store.read(|tx| Box::pin(zone_states::page(tx, after, PAGE_SIZE))).await?;
+        let Some(last) = page.last() else { return Ok(()) };
+        after = Some(last.id);
+        for zone in page.iter().filter(|zone| !zone.withheld && !noted.contains(&zone.id)) {
+            store
+                .transact(|tx| Box::pin(put_returned(tx, gap, "the second server", zone.id, known_until)))
+                .await?;
+        }
+    }
+}
+
+fn log(applied: &Applied) {
     for change in &applied.changes {
         tracing::info!(change, "repeated a change that the database had lost");
     }
     for failure in &applied.failures {
         tracing::error!(failure, "failed to repeat a change that the database has lost");
     }
-    Ok(())
 }
 
 /// Returns false if the host has no copy.
@@ -129,7 +201,7 @@ async fn offer_all(
         }
         if let Some(known_until) = confirmed_at.filter(|_| witness == Witness::Current) {
             for id in differences.absent {
-                store.transact(|tx| Box::pin(recovery::put_returned(tx, gap, host, id, known_until))).await?;
+                store.transact(|tx| Box::pin(put_returned(tx, gap, host, id, known_until))).await?;
             }
         }
         if last.is_none() {

@@ -6,11 +6,14 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ordain_config::Settings;
 use ordain_domain::auth::policy::PolicyInForce;
+use ordain_domain::service::guards::beacon::max_silence;
 use ordain_domain::service::guards::database::{ProcessDatabase, Timeline};
+use ordain_domain::service::guards::fitness::Activity;
 use ordain_remote::policy::PolicyEnforcer;
 use ordain_runtime::clock::Clock;
 use ordain_runtime::health::Condition;
 use ordain_store::repo::admin::{deployment, statuses};
+use ordain_store::repo::recovery;
 use ordain_store::{Store, StoreError};
 use tokio::time::{Instant, timeout};
 
@@ -56,7 +59,7 @@ impl Assembly {
             health: self.health.clone(),
         };
         // Before the first request, so that zones are not shown as ACTIVE on the word of a backup.
-        let noticed = timeout(NOTICE_LIMIT, restore::notice(store, self.dependencies.clock.now())).await;
+        let noticed = timeout(NOTICE_LIMIT, self.notice_restore_or_pause(store)).await;
         let too_slow = |_| StoreError::Unavailable { reason: "a synchronous standby may be missing".into() };
         if let Err(error) = noticed.map_err(too_slow).and_then(|noticed| noticed) {
             tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
@@ -74,11 +77,32 @@ impl Assembly {
             policy: self.enforcer.clone(),
             worker: self.transport.service_ref(),
             membership: Some(membership.clone()),
+            name_servers: Some(self.name_servers(store)),
         };
         let service = CentralService::from_settings(&self.config, dependencies);
         self.watch_parents(&service);
         self.mount(Tier::Central, at, Arc::new(service), CentralService::routes).await?;
         Ok(membership)
+    }
+
+    /// A database that nothing has used for a while may be a snapshot, which only a host that is still off can tell.
+    async fn notice_restore_or_pause(&self, store: &Store) -> Result<(), StoreError> {
+        let now = self.dependencies.clock.now();
+        let is_restored = restore::notice(store, now).await? >= Some(self.started_at);
+        // One process writes a SQLite file, so each start ends a pause.
+        let silence =
+            if store.is_remote() { max_silence(self.config.heartbeat_interval) } else { Duration::ZERO };
+        let was_idle = store.read(|tx| {
+            Box::pin(async move {
+                let has_zones = deployment::contents(tx).await?.has_zones == Some(true);
+                Ok::<_, StoreError>(has_zones && statuses::time_unused(tx, now).await? >= silence)
+            })
+        });
+        // The pause ends at this host's time, so a wrong clock would take the mark far ahead.
+        if !is_restored && self.fitness.allows(Activity::Signing) && was_idle.await? {
+            store.transact(|tx| Box::pin(recovery::record_pause(tx, silence, now))).await?;
+        }
+        Ok(())
     }
 }
 

@@ -17,8 +17,9 @@ use ordain_runtime::clock::Clock;
 use ordain_runtime::health::Condition;
 use ordain_store::driver::Timeline;
 use ordain_store::repo::admin::deployment;
+use ordain_store::repo::identity::{self as stored_identity, Identity};
 use ordain_store::repo::ledger::has_unenforced;
-use ordain_store::repo::recovery;
+use ordain_store::repo::{recovery, unrecovered};
 use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
@@ -28,6 +29,7 @@ use tokio::time::{sleep, timeout};
 use super::Assembly;
 use super::fitness::{Fitness, Guard};
 use super::heartbeat::Setup;
+use crate::actors::central::repair::saving::Saver;
 use crate::actors::mdns::local_copy::{LocalCopy, Writer};
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::deployment::StartError;
@@ -45,6 +47,7 @@ pub(super) type WriterSlot = Arc<Mutex<Option<Arc<AsyncMutex<Writer>>>>>;
 
 pub(super) struct DatabaseMemory {
     settings: Settings,
+    location: String,
     /// A handle that is not subject to the permissions, so that a reason can end.
     store: Store,
     fitness: Fitness,
@@ -54,11 +57,14 @@ pub(super) struct DatabaseMemory {
     saved: ServedDatabase,
     ledger: Option<LedgerFile>,
     copy: Option<Arc<LocalCopy>>,
+    saver: Arc<Saver>,
     writer: WriterSlot,
     /// The database may have been replaced since it was last compared with the ledger.
     has_been_away: bool,
     /// The driver refuses no older database meanwhile, so only a report keeps the services from it.
     is_repairing: bool,
+    /// What the previous pass has read.
+    last_age: Age,
     setup: Arc<Mutex<Setup>>,
 }
 
@@ -71,6 +77,7 @@ impl Assembly {
         }
         DatabaseMemory {
             settings: self.config.clone(),
+            location: own_user(&self.config).location,
             store: store.clone(),
             fitness: self.fitness.clone(),
             clock: self.dependencies.clock,
@@ -78,9 +85,11 @@ impl Assembly {
             saved: served.clone(),
             served,
             copy,
+            saver: Saver::new(self.name_servers(store)),
             writer: Arc::clone(&self.copy_writer),
             has_been_away: true,
             is_repairing: false,
+            last_age: Age::Current,
             setup: Arc::clone(&self.setup),
         }
     }
@@ -92,7 +101,7 @@ impl DatabaseMemory {
         while self.served.id.is_some() {
             let read = || async { Ok(served_database::read(&self.store).await?) };
             let found = retry_with_backoff(condition, read).await?;
-            let age = identity::age(&found, self.served.id.as_deref(), true);
+            let age = identity::age(&found, self.served.id.as_deref(), true, true);
             self.report(age, None);
             if age != Age::Empty {
                 break;
@@ -139,11 +148,19 @@ impl DatabaseMemory {
         if self.is_repairing {
             self.migrate_old_dump().await?;
         }
+        if self.served.remembered.deployment.is_empty() {
+            self.recall_from_copy(&store).await?;
+        }
         let read = self.read(&store).await;
         self.has_been_away |= !matches!(read, Ok((_, Some(_), Age::Current)));
         let (found, mut mark, mut age) = read?;
-        if age == Age::Older {
+        let was = std::mem::replace(&mut self.last_age, age);
+        // A standby catches up, or gets the repair from its primary.
+        if age == Age::Older && mark.is_some() {
             self.take_over().await;
+            if was != Age::Older {
+                self.report(age, None);
+            }
             if let Err(error) = self.recover(&store).await {
                 self.report(age, Some(&error));
                 return Ok(age);
@@ -154,6 +171,15 @@ impl DatabaseMemory {
             tracing::info!("the database has all that this host knows again");
         }
         if age == Age::Current {
+            if mark.is_some() && self.served.mark_of(&found).is_none() && store.is_remote() {
+                self.note_missing_ledger(&store).await?;
+            }
+            if self.has_been_away
+                && let (Some(copy), Some(id)) = (&self.copy, &found.deployment)
+            {
+                // Before the report, or a query could load the database's version of an unrecovered zone.
+                copy.hold(id, store.read(|tx| Box::pin(unrecovered::with_rounds(tx))).await?.1).await;
+            }
             self.is_repairing = false;
             self.remember(&found, mark);
         }
@@ -170,6 +196,9 @@ impl DatabaseMemory {
     /// Returns what the database is, its mark, and the verdict on it.
     async fn read(&self, store: &Store) -> Result<(DatabaseIdentity, Option<i64>, Age), StoreError> {
         let served = &self.served;
+        let has_copy = self.copy.is_some();
+        // `ordain db restore` is how a file is replaced, and a new URL is a person's choice too.
+        let is_in_place = store.is_remote() && served.remembered.location == self.location;
         let read = store.read(|tx| {
             Box::pin(async move {
                 let found = deployment::contents(tx).await?;
@@ -177,8 +206,19 @@ impl DatabaseMemory {
                     true => recovery::compare(tx, served.mark_of(&found).unwrap_or_default()).await?,
                     false => None,
                 };
-                let has_mark = served.mark_of(&found).is_none() || marks.is_none_or(|(_, has_mark)| has_mark);
-                let age = identity::age(&found, served.id.as_deref(), has_mark);
+                let has_mark = match (served.mark_of(&found), marks) {
+                    (Some(_), Some((_, has_mark))) => has_mark,
+                    // Without a copy, old answers are better than none.
+                    (Some(mark), None) if has_copy => !recovery::is_older_standby(tx, mark).await?,
+                    _ => true,
+                };
+                let is_chosen = !is_in_place
+                    || marks.is_none()
+                    || served.mark_of(&found).is_some()
+                    || recovery::accepted_at(tx)
+                        .await?
+                        .is_some_and(|at| at.micros() > served.remembered.mark);
+                let age = identity::age(&found, served.id.as_deref(), has_mark, is_chosen);
                 Ok((found, marks.map(|(mark, _)| mark), age))
             })
         });
@@ -197,6 +237,34 @@ impl DatabaseMemory {
             sleep(INTERVAL).await;
             timeline.expect_mark("", 0);
         }
+    }
+
+    /// Release 0.7.0 has left a copy, but no mark. If the database was restored since, the copy's time stands for one.
+    async fn recall_from_copy(&mut self, store: &Store) -> Result<(), StoreError> {
+        let (Some(copy), Some(id)) = (&self.copy, &self.served.id) else { return Ok(()) };
+        if copy.open_for(id).await != Ok(true)
+            || served_database::read(store).await?.deployment.as_ref() != Some(id)
+        {
+            return Ok(());
+        }
+        let restored_at =
+            store.read(|tx| Box::pin(stored_identity::get(tx))).await?.latest_restore(self.clock.now());
+        if let Some(at) = copy.confirmed_at().filter(|at| restored_at > Some(*at)) {
+            self.served.remembered.deployment.clone_from(id);
+            self.served.remembered.mark = at.micros();
+        }
+        Ok(())
+    }
+
+    /// This host knows nothing of the database. If that is a backup which no other host has seen, none may.
+    async fn note_missing_ledger(&self, store: &Store) -> Result<(), StoreError> {
+        let is_new_backup = |found: Identity| found.is_restored() && !found.is_fail_over();
+        if !self.fitness.allows(Activity::PoolChanges)
+            || !is_new_backup(store.read(|tx| Box::pin(stored_identity::get(tx))).await?)
+        {
+            return Ok(());
+        }
+        store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, true))).await
     }
 
     /// A dump from before an upgrade has no mark yet.
@@ -223,22 +291,26 @@ impl DatabaseMemory {
             mark: self.served.remembered.mark,
             ledger,
             copy: self.copy.as_deref(),
+            saver: &self.saver,
             expects_copies: served_database::wants_copy(&self.settings),
         };
         Box::pin(recover(store, self.clock, memory)).await
     }
 
     fn report(&self, age: Age, failure: Option<&RecoveryError>) {
-        let location = || own_user(&self.settings).location;
+        let location = &self.location;
         let unfit = match age {
-            Age::Current => None,
+            // Only a second server can tell that the database is replaced.
+            Age::Current | Age::Replaced => None,
             Age::Empty => {
-                let finding = identity::empty_replacement_finding(&location(), self.store.is_remote());
+                let finding = identity::empty_replacement_finding(location, self.store.is_remote());
                 Some(Unfit::new(Reason::EmptyDatabase, finding.to_string()))
             }
+            Age::Foreign => {
+                Some(Unfit::new(Reason::EmptyDatabase, identity::foreign_finding(location).to_string()))
+            }
             Age::Older => {
-                let finding =
-                    identity::older_finding(&location(), failure.map(ToString::to_string).as_deref());
+                let finding = identity::older_finding(location, failure.map(ToString::to_string).as_deref());
                 Some(Unfit::new(Reason::OlderDatabase, finding.to_string()))
             }
         };
@@ -254,10 +326,14 @@ impl DatabaseMemory {
             && self.fitness.allows(Activity::PoolChanges)
         {
             let primary = timeline.map(Timeline::latest).unwrap_or_default();
-            self.served.remembered = Remembered { deployment, mark, primary };
+            self.served.remembered =
+                Remembered { deployment, mark, primary, location: self.location.clone() };
         }
         if let Some(timeline) = timeline {
             timeline.expect_mark(&self.served.remembered.deployment, self.served.remembered.mark);
+        }
+        if let Some(copy) = &self.copy {
+            copy.expect_mark(&self.served.remembered.deployment, self.served.remembered.mark);
         }
     }
 

@@ -21,6 +21,7 @@ pub(super) enum Guard {
     Database,
     Admission,
     Contents,
+    Deposits,
     Copy,
     Centrals,
     Hosts,

@@ -10,12 +10,15 @@ use std::time::Duration;
 use futures::future::join_all;
 use ordain_domain::service::guards::fitness::{Activity, Reason, Unfit};
 use ordain_domain::service::guards::freshness;
-use ordain_store::Store;
+use ordain_store::repo::admin::deployment;
 use ordain_store::repo::pools;
-use tokio::time::{Instant, timeout};
+use ordain_store::repo::recovery::{self, Gap};
+use ordain_store::{Store, StoreError};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Assembly;
 use super::fitness::{Fitness, Guard};
+use crate::actors::mdns::local_copy::LocalCopy;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
 use crate::dns::client::{Exchange, challenge};
 use crate::dns::server::beacon::BeaconState;
@@ -23,6 +26,9 @@ use crate::dns::server::beacon::BeaconState;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The queries for each address, and the timeout of each. One lost datagram must not end a suspension.
 const EFFORT: (u32, Duration) = (3, Duration::from_secs(1));
+/// What a silent host adds to a start.
+const START_EFFORT: (u32, Duration) = (1, Duration::from_millis(300));
+const MAX_REPAIR_WAIT: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 struct Watch {
@@ -42,6 +48,43 @@ impl Assembly {
             let message = "this host has started from its local copy, and is asking the other name servers for newer data";
             self.fitness.report(Guard::Freshness, Some(Unfit::new(Reason::Behind, message)));
         }
+    }
+
+    /// Waits while another host has seen a later state than this one and its database, until that host has repaired the
+    /// database. A snapshot of the database's machine takes this host's memory back too, so nothing else here can tell.
+    pub(super) async fn await_repair_by_others(
+        &self,
+        store: &Store,
+        copy: Option<&LocalCopy>,
+    ) -> Result<(), StoreError> {
+        let (Some(id), _) = store.read(|tx| Box::pin(deployment::beacon(tx))).await? else { return Ok(()) };
+        let pools = store.read(|tx| Box::pin(pools::list(tx))).await?;
+        let addresses = BTreeSet::from_iter(freshness::servers(&pools).into_iter().flatten());
+        let exchange = &*self.dependencies.exchange;
+        let mut asked = Vec::new();
+        for at in &addresses {
+            asked.push(challenge(exchange, at, &id, START_EFFORT));
+        }
+        let Some(seen) = join_all(asked).await.into_iter().flatten().max() else { return Ok(()) };
+        let recent = Some(seen.minus(self.config.heartbeat_interval));
+        if let Some(copy) = copy
+            && copy.open_for(&id).await == Ok(true)
+            && copy.confirmed_at() >= recent
+        {
+            return Ok(());
+        }
+        let deadline = Instant::now() + MAX_REPAIR_WAIT;
+        while Instant::now() < deadline {
+            let (_, heartbeat) = store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
+            let gap = store.read(|tx| Box::pin(recovery::latest_gap(tx))).await?;
+            let is_settled =
+                |gap: Gap| (gap.is_recovered || gap.is_deliberate) && Some(gap.noticed_at) >= recent;
+            if heartbeat >= recent || gap.is_some_and(is_settled) {
+                break;
+            }
+            sleep(INTERVAL).await;
+        }
+        Ok(())
     }
 
     pub(super) fn watch_freshness(&self, store: &Store, beacon: Arc<BeaconState>) {

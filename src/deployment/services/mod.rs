@@ -23,6 +23,7 @@ mod mounts;
 mod pool_checks;
 mod producer;
 pub(super) mod raft_refusals;
+mod second_servers;
 mod secondary_signatures;
 mod secret_keys;
 pub(super) mod sink;
@@ -41,6 +42,7 @@ use ordain_config::Settings;
 use ordain_domain::auth::policy::PolicyInForce;
 use ordain_domain::service::guards::fitness::Activity;
 use ordain_domain::service::instances::conditions::{COORDINATOR, DATABASE};
+use ordain_domain::time::Timestamp;
 use ordain_remote::policy::PolicyEnforcer;
 use ordain_runtime::health::{Condition, Health};
 use ordain_runtime::telemetry::Telemetry;
@@ -60,6 +62,7 @@ use super::startup_retry::retry_with_backoff;
 use super::{
     Dependencies, ServiceName, StartError, connect, former_defaults, pools, singleton, telemetry, token_floor,
 };
+use crate::actors::central::repair::name_servers::{NameServers, Unconfirmed};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
@@ -88,6 +91,8 @@ pub(super) struct Assembly {
     pub(super) controls: Option<Controls>,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
     copy_writer: WriterSlot,
+    started_at: Timestamp,
+    unconfirmed: Unconfirmed,
     /// Cancelled at the start of a drain.
     draining: CancellationToken,
     /// Cancelled once central is mounted, or immediately if central runs in another process.
@@ -145,6 +150,7 @@ impl Assembly {
         };
         Ok(Self {
             enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
+            started_at: dependencies.clock.now(),
             policy,
             config,
             transport: gated(Activity::Messages),
@@ -159,6 +165,7 @@ impl Assembly {
             controls,
             coordinator: Arc::default(),
             copy_writer: WriterSlot::default(),
+            unconfirmed: Unconfirmed::default(),
             draining: state.lifecycle.draining().clone(),
             central_reachable: CancellationToken::new(),
             state: Mutex::new(state),
@@ -175,6 +182,10 @@ impl Assembly {
 
     pub(super) fn drain_delay(&self) -> Duration {
         self.config.api.drain_delay
+    }
+
+    fn name_servers(&self, store: &Store) -> Arc<NameServers> {
+        self.dependencies.name_servers(&self.config, store, Arc::clone(&self.unconfirmed))
     }
 
     pub(super) fn transport(&self) -> Arc<dyn Transport> {

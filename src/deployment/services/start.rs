@@ -131,7 +131,8 @@ impl Start {
     ) -> Result<Admitted, StartError> {
         let assembly = &self.assembly;
         let copy = name_server.and_then(|server| server.service.copy.clone());
-        let mut memory = assembly.database_memory(&store, copy);
+        let mut memory = assembly.database_memory(&store, copy.clone());
+        let unrestricted = store.clone();
         let store = assembly.await_store(store, &memory, &self.services).await?;
         let agreement =
             assembly.await_same_database(&store, self.central.is_some(), self.mdns.is_some()).await;
@@ -141,12 +142,19 @@ impl Start {
             if !agreement.is_proven() {
                 assembly.await_no_original(&store, condition).await?;
             }
+            Box::pin(assembly.await_second_servers(&unrestricted, condition)).await;
         }
         if let Some(condition) = self.central.as_ref().or(self.mdns.as_ref()) {
             Box::pin(memory.await_current(condition)).await;
         }
         if let Some(task) = memory.into_task() {
             assembly.repeat(Tier::Ground, task);
+        }
+        if self.central.is_some() && self.mdns.is_some() && !assembly.config.is_single_process() {
+            let waited = Box::pin(assembly.await_repair_by_others(&store, copy.as_deref())).await;
+            if let Err(error) = waited {
+                tracing::debug!(%error, "failed to ask the other hosts for a later state of the database");
+            }
         }
         Ok(Admitted { store, agreement, hosts })
     }

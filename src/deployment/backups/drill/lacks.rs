@@ -45,8 +45,8 @@ pub(super) async fn report(config: &Settings, backup: &Store, print: Print<'_>) 
             let mark = host.mark_of(&found).unwrap_or_default();
             if let Some((_, false)) = backup.read(|tx| Box::pin(recovery::compare(tx, mark))).await? {
                 print(
-                    "the backup lacks later changes; this host has no local copy, so it can neither list nor bring \
-                     back those of zones",
+                    "the backup lacks later changes; this host has no local copy, so those of zones can come \
+                     back only from the name servers",
                 );
             }
         }

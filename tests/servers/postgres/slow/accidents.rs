@@ -3,7 +3,7 @@
 use hickory_proto::rr::RecordType;
 
 use crate::postgres::hosts::accidents::{
-    administer, dump, load_dump, prepare, replace, status, work_for_a_day,
+    administer, dump, load_dump, name_of, prepare, replace, status, work_for_a_day,
 };
 use crate::support::hosts::{empty_hosts, start_cluster};
 use crate::support::part::Part;
@@ -39,6 +39,7 @@ async fn newer_copy_of_a_zone_that_was_edited_since_is_saved_for_a_person() {
     hosts[1].run("db recover example.org --apply").unwrap();
     until_async("the version", async || hosts[2].ask("evening.example.org.", RecordType::A).await.is_ok())
         .await;
+    assert_eq!(hosts[2].ask("www.example.org.", RecordType::A).await.unwrap(), ["192.0.2.4"]);
     assert!(hosts[1].run("db recover example.org").unwrap_err().contains("is saved"));
 }
 
@@ -64,5 +65,70 @@ async fn restore_on_purpose_takes_back_records_but_no_revocation_or_key() {
         assert_eq!(found, keys[0]);
     }
     assert!(hosts[0].run("zone list --token-file leaver.token").unwrap_err().contains("401"));
+    assert_eq!(hosts[0].run("db recover").unwrap(), "nothing is left to decide\n");
+}
+
+#[tokio::test]
+async fn wrong_dump_is_not_served_and_the_right_one_is_still_repaired() {
+    let (url, hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
+    let _processes = start_cluster(&hosts, &url);
+    prepare(&hosts[0]);
+    dump(&hosts[0], &url);
+    work_for_a_day(&hosts).await;
+    assert!(hosts[0].run("db recover --other-database").unwrap_err().contains("nothing was changed"));
+    let load_wrong_dump = async || {
+        let other = load_dump(&hosts[0]).await;
+        let client = Postgres::shared().client(name_of(&other)).await;
+        client.batch_execute("UPDATE deployment SET database_id = 'staging'").await.unwrap();
+        replace(&url, &Postgres::shared().database().await).await;
+        for host in &hosts {
+            until("the empty database", || status(host).contains("is empty, but"));
+        }
+        replace(&url, &other).await;
+        for host in &hosts {
+            until("the refusal", || status(host).contains("--other-database"));
+            assert_eq!(host.ask("www.example.org.", RecordType::A).await.unwrap(), ["192.0.2.2"]);
+        }
+    };
+
+    load_wrong_dump().await;
+    replace(&url, &load_dump(&hosts[0]).await).await;
+    until("the recovery", || {
+        hosts[0].as_admin("record list example.org").is_ok_and(|all| all.contains("vpn"))
+    });
+    for host in &hosts {
+        until("the host to resume", || !status(host).contains("has gone back"));
+    }
+
+    load_wrong_dump().await;
+    hosts[1].run("db recover --other-database").unwrap();
+    let has_other_data = async || {
+        hosts[2].ask("www.example.org.", RecordType::A).await.is_ok_and(|found| found == ["192.0.2.1"])
+    };
+    until_async("the other deployment's record", has_other_data).await;
+}
+
+#[tokio::test]
+async fn restore_that_no_ledger_survives_offers_to_revoke_every_credential() {
+    let (url, hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
+    let mut processes = start_cluster(&hosts, &url);
+    prepare(&hosts[0]);
+    dump(&hosts[0], &url);
+    hosts[0].run("token revoke leaver").unwrap();
+    processes.iter_mut().for_each(Part::stop);
+    for host in &hosts {
+        for file in ["database", "database.json", "ledger.db", "zones.db"] {
+            drop(std::fs::remove_file(host.path(&format!("data/coordinator/{file}"))));
+        }
+    }
+    replace(&url, &load_dump(&hosts[0]).await).await;
+    processes.iter_mut().for_each(Part::start_again);
+
+    until("the warning", || status(&hosts[0]).contains("no ledger has survived"));
+    assert!(hosts[0].run("db recover").unwrap().contains("static token leaver"));
+    hosts[0].run("db recover --revoke-credentials").unwrap();
+    until("the revocation", || {
+        hosts[0].run("zone list --token-file leaver.token").is_err_and(|text| text.contains("401"))
+    });
     assert_eq!(hosts[0].run("db recover").unwrap(), "nothing is left to decide\n");
 }

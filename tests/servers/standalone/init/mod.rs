@@ -1,5 +1,6 @@
 //! `ordain init` and `ordain pool add-server`, in temporary folders. `tests/release/package.sh` covers the package's paths.
 
+mod accidents;
 mod clocks;
 mod joins;
 mod second_day;
