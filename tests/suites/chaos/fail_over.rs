@@ -1,5 +1,6 @@
 //! A fail-over with late fencing: some hosts go on with the old primary for a while. Also checks who holds back.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::database::DbFaults;
 use super::layout::Layout;
+use super::lost_version::LostVersion;
 use super::region::Region;
 use super::schedule_rng::ScheduleRng;
 
@@ -21,13 +23,19 @@ const NOTICE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The time for every process to resume once all faults are healed.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) async fn run(region: &Region, rng: &mut ScheduleRng) -> Result<(), Failure> {
+pub(super) async fn run(
+    region: &Region,
+    version: &Rc<LostVersion>,
+    rng: &mut ScheduleRng,
+) -> Result<(), Failure> {
     sleep(rng.millis(500..=3000)).await;
     region.trace.note("the standby receives its last changes");
     region.standby.load(&region.primary.file)?;
+    version.change();
     if rng.percent(50) {
         sleep(rng.millis(0..=3000)).await;
     }
+    version.lose()?;
     let follow = |at: usize| *region.nodes[at].route.lock() = Arc::clone(&region.standby);
     let first: Vec<usize> = (0..region.nodes.len()).filter(|_| rng.percent(50)).collect();
     let names: Vec<_> = first.iter().map(|at| &region.nodes[*at].name).collect();

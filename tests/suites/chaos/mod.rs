@@ -4,7 +4,7 @@
 //! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
 //! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
 //! all faults are healed and the system must converge. It must do so again after a second part, in which the database
-//! goes back in time or fails over, keys are replaced, and a second deployment runs on a backup. In half of the runs,
+//! goes back or fails over, a recovery is killed, keys are replaced, and a second deployment runs on a backup. In half of the runs,
 //! the database is then emptied, or one host gets a wrong clock. In others, hosts restart without the database. These
 //! properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
@@ -18,6 +18,7 @@
 //! | R | An alias follows its target, and no transfer lacks addresses while a name switches between A and ALIAS. |
 //! | F, C | A foreign zone stays as it is, and the second deployment touches no name server. |
 //! | D | A zone that validates does not stop, unless its owner confirms that. |
+//! | N | A change that the name servers had when the database went back is recovered, or saved. |
 //! | H | No process stops serving in favour of an old primary, and none holds back after healing. |
 //! | T | Of three equal hosts, one on an old primary takes no write, and one without its database has no shards. |
 //! | U | An empty database is left alone and ends no DNS. A wrong clock makes no invalid signature, and stops no change. |
@@ -46,6 +47,7 @@ mod final_checks;
 mod foreign_zone;
 mod layout;
 mod links;
+mod lost_version;
 mod model;
 mod mutants;
 mod power_cut;
@@ -76,6 +78,7 @@ use self::clients::Client;
 use self::faults::FaultInjector;
 use self::final_checks::FinalChecks;
 use self::layout::Layout;
+use self::lost_version::LostVersion;
 use self::model::Zone;
 pub(crate) use self::mutants::{Mutant, Repair};
 use self::region::Region;
@@ -211,9 +214,11 @@ async fn simulate(
             let _second = rng.percent(40).then(|| second_deployment::start(&region));
             let signed = SignedZone::create(&region).await?;
             let _validator = AbortOnDropHandle::new(actix_rt::spawn(Rc::clone(&signed).watch()));
-            let left_behind = &rollback::run(&region, &signed, &mut rng).await?;
+            let version = LostVersion::create(&region).await?;
+            let left_behind = &rollback::run(&region, &signed, &version, &mut rng).await?;
             let _owner = AbortOnDropHandle::new(actix_rt::spawn(signed.give_up_lost_keys()));
             FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
+            version.check().await?;
             if without.is_none() && rng.percent(50) {
                 unfit::run(&region, &mut rng).await?;
                 FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;

@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::http::Method;
@@ -19,6 +20,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::faults::FaultInjector;
+use super::lost_version::{self, LostVersion};
 use super::region::Region;
 use super::schedule_rng::ScheduleRng;
 use super::signed_zone::{self, SignedZone};
@@ -38,6 +40,7 @@ const CALM_TIME: Duration = Duration::from_secs(22);
 pub(super) async fn run(
     region: &Rc<Region>,
     signed: &Rc<SignedZone>,
+    version: &Rc<LostVersion>,
     rng: &mut ScheduleRng,
 ) -> Result<BTreeSet<String>, Failure> {
     let (api, _) = region.api(0).ok_or("no API is running")?;
@@ -58,7 +61,8 @@ pub(super) async fn run(
         let writer = Writer { region: Rc::clone(region), rng: rng.fork(), created: Rc::clone(&created) };
         tasks.push(actix_rt::spawn(writer.run(start)));
     }
-    for _ in 0..rng.below(3) {
+    let faults = rng.below(3);
+    for _ in 0..faults {
         let at = late + rng.millis(0..=8000);
         let injector =
             FaultInjector { region: Rc::clone(region), rng: rng.fork(), lost_zones: Rc::default() };
@@ -70,9 +74,9 @@ pub(super) async fn run(
     if is_fail_over {
         // A real step of a rollover takes longer than two primaries run side by side.
         signed.is_resting.set(true);
-        fail_over::run(region, rng).await?;
+        fail_over::run(region, version, rng).await?;
     } else {
-        go_back(region, lost, rng).await?;
+        go_back(region, version, lost, faults > 0, rng).await?;
     }
     join_all(tasks).await;
     signed.is_resting.set(true);
@@ -81,15 +85,22 @@ pub(super) async fn run(
 }
 
 /// Takes a backup, and restores it after the time `lost`.
-async fn go_back(region: &Rc<Region>, lost: Duration, rng: &mut ScheduleRng) -> Result<(), Failure> {
+async fn go_back(
+    region: &Rc<Region>,
+    version: &Rc<LostVersion>,
+    lost: Duration,
+    has_faults: bool,
+    rng: &mut ScheduleRng,
+) -> Result<(), Failure> {
     let folder = tempfile::tempdir()?;
     let backup = folder.path().join("backup");
     sleep(rng.millis(500..=3000)).await;
     region.trace.note("the database is backed up");
     backup_sqlite(&region.primary.file, &backup)?;
+    version.change();
     sleep(lost).await;
 
-    // A machine snapshot cannot be noticed, so the operator asks for a recheck before the start.
+    // A machine's snapshot has the stored identity.
     let is_snapshot = rng.percent(25);
     let is_off = region.without == Some(Repair::Restore);
     if is_snapshot || is_off {
@@ -102,18 +113,42 @@ async fn go_back(region: &Rc<Region>, lost: Duration, rng: &mut ScheduleRng) -> 
         region.end();
     }
     // Without the hosts' memories, only the checks of the name servers are left.
-    if stops && rng.percent(60) {
+    let loses_memories = stops && rng.percent(60);
+    if loses_memories {
         region.trace.fault(format_args!("the hosts lose their memories of the database"));
         lose_memories(region)?;
     }
+    let lead_to = |server| region.nodes.iter().for_each(|node| *node.route.lock() = Arc::clone(server));
+    if !stops && rng.percent(30) {
+        region.trace.fault(format_args!("the database is empty until the backup is loaded"));
+        lead_to(&region.empty);
+        sleep(rng.millis(0..=4000)).await;
+    }
     region.primary.load(&backup)?;
-    if is_snapshot && !is_off {
+    lead_to(&region.primary);
+    version.lose()?;
+    if is_snapshot && !is_off && rng.percent(30) {
         recheck(&region.operator_store(), PoolId::DEFAULT).await?;
+    } else if (is_snapshot || is_off) && loses_memories && has_faults {
+        version.excuse();
     }
     if stops {
         (0..region.nodes.len()).for_each(|at| region.start(at));
     }
+    kill_during_recovery(region, rng).await;
     Ok(())
+}
+
+/// In half of the runs, kills a process within the time that the recovery takes, and starts it again.
+async fn kill_during_recovery(region: &Rc<Region>, rng: &mut ScheduleRng) {
+    let at = rng.below(region.nodes.len());
+    if rng.percent(50) {
+        let longest = if rng.percent(50) { 50 } else { 2500 };
+        sleep(rng.millis(0..=longest)).await;
+        region.trace.fault(format_args!("{} is killed during the recovery", region.nodes[at].name));
+        region.kill(at);
+        region.start(at);
+    }
 }
 
 /// Takes from each stopped node what would let it repair the database.
@@ -157,7 +192,8 @@ impl Writer {
         let filter = if kind >= 50 { "?name=dated.test." } else { "" };
         let zones = self.call(Method::GET, &format!("/v2/zones{filter}"), None).await?;
         let zones = zones["zones"].as_array()?;
-        let zone = zones.get(self.rng.below(zones.len()))?;
+        let zone =
+            zones.get(self.rng.below(zones.len())).filter(|zone| zone["name"] != lost_version::ZONE)?;
         let target = format!("/v2/zones/{}", zone["id"].as_str()?);
         if kind < 23 && zone["name"] != "dated.test." && zone["name"] != signed_zone::ZONE {
             // The other primary still has the zone, and may add it to the servers again.
