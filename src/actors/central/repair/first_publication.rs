@@ -66,7 +66,7 @@ impl FirstPublications {
         if ids.is_empty() {
             return Ok(());
         }
-        let (zones, pools) = store.read(|tx| Box::pin(unpublished_since(tx, &ids, began_at))).await?;
+        let (zones, pools) = store.read(|tx| Box::pin(to_ask(tx, &ids, began_at))).await?;
         let mut questions = Vec::new();
         for zone in &zones {
             questions.extend(pools.get(&zone.pool_id).map(|pool| self.ask_one(zone, pool)));
@@ -100,6 +100,9 @@ impl FirstPublications {
             // Its servers drop each zone that the next version lacks.
             return self.saver.save_members(pool, &zone.name).await;
         }
+        if zone.progress.propagated == Generation::NEVER {
+            return self.saver.save_namesake(pool, zone).await;
+        }
         let NameServers { store, clock, .. } = self.servers.as_ref();
         let serials = self.servers.serials(with_own_copies(pool), &zone.name).await?;
         for (server, serial) in serials.into_iter().filter(|(_, serial)| !zone.serial.is_at_least(*serial)) {
@@ -115,22 +118,28 @@ impl FirstPublications {
     }
 }
 
-/// Those of these zones that name servers have, and that were not published in this epoch, with their pools.
-async fn unpublished_since(
+/// Those of these zones that may replace a lost version, with their pools.
+async fn to_ask(
     tx: &mut dyn Tx,
     ids: &[ZoneId],
     began_at: Timestamp,
 ) -> Result<(Vec<Zone>, BTreeMap<PoolId, Pool>), StoreError> {
-    let mut zones = match zones::get_all(tx, ids).await {
+    let found = match zones::get_all(tx, ids).await {
         // Publishing reports an unreadable zone.
         Err(StoreError::Corrupt { .. }) => Vec::new(),
         zones => zones?,
     };
-    zones.retain(|zone| {
-        zone.kind != ZoneKind::Secondary
-            && zone.progress.published != Generation::NEVER
-            && zone.published_at.is_none_or(|at| at < began_at)
-    });
+    let mut zones = Vec::new();
+    for zone in found.into_iter().filter(|zone| zone.kind != ZoneKind::Secondary) {
+        let may_replace = if zone.kind == ZoneKind::Primary && zone.progress.propagated == Generation::NEVER {
+            // After a restore, an owner creates again the zone that has gone missing.
+            let check = serial_checks::of_zone(tx, &zone).await?;
+            check.round.is_some() && !check.is_due
+        } else {
+            zone.published_at.is_none_or(|at| at < began_at)
+        };
+        zones.extend(may_replace.then_some(zone));
+    }
     let mut pools = BTreeMap::new();
     for zone in &zones {
         if !pools.contains_key(&zone.pool_id)
@@ -154,7 +163,7 @@ async fn notice(
     recovery::lock(tx).await?;
     let Some((zone, check)) = serial_checks::lock(tx, id).await? else { return Ok(false) };
     let is_known = check.is_due || check.next_serial_passes(serial);
-    if is_known || zone.serial.is_at_least(serial) || zone.progress.propagated == Generation::NEVER {
+    if is_known || zone.serial.is_at_least(serial) {
         return Ok(false);
     }
     // A server that has just joined the pool may have its serial from another primary.

@@ -151,7 +151,7 @@ pub async fn find(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<Optio
 }
 
 /// Like [`find`], but includes versions that cannot serve as an IXFR base.
-pub(crate) async fn find_any(
+pub async fn find_any(
     tx: &mut dyn Tx,
     zone: ZoneId,
     serial: Serial,

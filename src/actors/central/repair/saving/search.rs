@@ -10,13 +10,16 @@ use ordain_domain::dns::serial::Serial;
 use ordain_domain::dns::zonefile::to_text;
 use ordain_domain::dnssec::newer_copy::NewerCopy;
 use ordain_domain::ids::ZoneId;
+use ordain_domain::page::Scope;
 use ordain_domain::pool::{Nameserver, Pool};
 use ordain_domain::service::deposit::ZoneNote;
-use ordain_domain::zone::ZoneKind;
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::recovery::{Duty, Loss, duty};
+use ordain_domain::zone::task::TaskKind;
+use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_runtime::sync::spawn::spawn_boxed;
 use ordain_store::repo::{catalogs, pools, published, recovered_zones, recovery, serial_checks, zones};
+use ordain_store::repo::{tasks, versions};
 use ordain_store::{StoreError, Tx};
 
 use super::{Saver, Sighting, busy};
@@ -105,6 +108,16 @@ impl Saver {
             Some(sighting) => self.save(Sighting { note, ..sighting }).await,
             None => Ok(()),
         }
+    }
+
+    /// Saves the zone that the servers have under the name of a new one, unless the database knows that version.
+    pub(crate) async fn save_namesake(self: &Arc<Self>, pool: &Pool, zone: &Zone) -> Result<(), StoreError> {
+        let found = self.servers.serials(with_own_copies(pool), &zone.name).await?;
+        let Some(sighting) = newest(pool, &zone.name, &found) else { return Ok(()) };
+        if self.servers.store.read(|tx| Box::pin(is_namesake(tx, zone, sighting.serial))).await? {
+            self.save(Sighting { duty: Duty::TryToSave, ..sighting }).await?;
+        }
+        Ok(())
     }
 
     /// Saves, in the background, the zones of these names, which a pool target has and the database lacks.
@@ -211,6 +224,15 @@ async fn is_unexplained(tx: &mut dyn Tx, sighting: &Sighting) -> Result<bool, St
     Ok((earlier.is_unsaved || !earlier.has_any)
         && !deleted.iter().any(|last| last.is_at_least(serial))
         && zones::by_name(tx, name).await?.is_empty())
+}
+
+/// False for a serial of the new zone itself or of a deleted one, and for an import, which is meant to replace a copy.
+async fn is_namesake(tx: &mut dyn Tx, zone: &Zone, serial: Serial) -> Result<bool, StoreError> {
+    let deleted = recovered_zones::serials_of_deleted(tx, &zone.name).await?;
+    Ok(serial != zone.serial
+        && !deleted.iter().any(|last| last.is_at_least(serial))
+        && versions::find_any(tx, zone.id, serial).await?.is_none()
+        && tasks::get(tx, TaskKind::Import, zone.id.uuid().into(), &Scope::AllProjects).await?.is_none())
 }
 
 async fn reported(tx: &mut dyn Tx, id: ZoneId, copies: &[NewerCopy]) -> Result<Option<Sighting>, StoreError> {
