@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::ids::ProjectId;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_runtime::clock::Clock;
 use ordain_store::contents::{Contents, StoredZone};
@@ -118,7 +119,15 @@ pub fn restore<'a>(
             // Signing may have used up the first announcement, and the start records a gap of its own.
             copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
         } else {
-            saved::apply(&copy.store, &Choice::default(), began_at, print).await?;
+            if deposit.notes.is_empty() {
+                print(
+                    "warning: a name server that cannot list its zones, such as BIND, may have some that are newer than \
+                     the backup; create each again, and `ordain db recover` then offers its records",
+                );
+            }
+            // Servers that follow a catalog would drop a zone that stayed saved for lack of an owner.
+            let choice = Choice { project: Some(ProjectId::new("admin")), ..Choice::default() };
+            saved::apply(&copy.store, &choice, began_at, print).await?;
         }
         if options.revokes_credentials {
             revoke_all(&copy.store, print).await?;

@@ -4,6 +4,7 @@ use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::service::guards::identity::replaced_finding;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::managed::Write;
@@ -88,6 +89,10 @@ async fn list(store: &Store, print: Print<'_>) -> Result<(), StoreError> {
     let mut is_empty = !store.read(|tx| Box::pin(recovery::lacks_ledger(tx))).await?;
     if !is_empty {
         print_credentials(store, print).await?;
+    }
+    if store.read(|tx| Box::pin(recovery::successor(tx, Clock::system().now()))).await?.is_some() {
+        is_empty = false;
+        print(&replaced_finding().to_string());
     }
     let mut has_versions = false;
     for outcome in Outcome::ALL.into_iter().filter(|outcome| *outcome != Outcome::Renewed) {

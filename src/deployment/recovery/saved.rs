@@ -13,7 +13,7 @@ use ordain_domain::zone::edit_id::EditId;
 use ordain_domain::zone::recovery::Outcome;
 use ordain_runtime::clock::Clock;
 use ordain_store::repo::recovered_zones::{self, Dismissed, Saved};
-use ordain_store::repo::recovery;
+use ordain_store::repo::{key_holds, recovery};
 use ordain_store::{Store, StoreError};
 
 use super::recover_from_deposit;
@@ -53,11 +53,18 @@ pub(in crate::deployment) async fn apply(
     for Saved { mut gap, host, mut served, .. } in versions(store, choice, since).await? {
         let name = served.name.clone();
         gap.edit = edit;
-        served.project = served.project.or_else(|| choice.project.clone());
+        let assumed = choice.project.as_ref().filter(|_| served.project.is_none());
+        served.project = served.project.or_else(|| assumed.cloned());
         served.is_signed &= !choice.accepts_key_loss;
         match (Recovery { store, clock: Clock::system(), gap, host: &host }).apply(&served).await {
             Ok(()) => {
-                print(&format!("recovered {name} from {}", printable(&host)));
+                let owner = assumed
+                    .map(|id| format!(", for the project {}", printable(id.as_str())))
+                    .unwrap_or_default();
+                print(&format!("recovered {name} from {}{owner}", printable(&host)));
+                if let Some(hold) = store.read(|tx| Box::pin(key_holds::in_force(tx, served.id))).await? {
+                    print(&format!("warning: {name} is not published yet: {}", hold.describe()));
+                }
                 applied.push((gap, served.id));
             }
             Err(Failure::Store(error)) if error.may_pass() => return Err(error),

@@ -155,8 +155,8 @@ impl KeyHold {
 
     pub fn finding(&self, zone: &Name) -> Finding {
         let fix = format!(
-            "go back to the database that the restore replaced (ordain.db.before-restore-* or ordain_old), which loses \
-             no key, and then run `ordain pool recheck`; otherwise {FIX}"
+            "if the restore has kept the database that it replaced (ordain.db.before-restore-* or ordain_old), go back \
+             to that one, which loses no key, and run `ordain pool recheck`; otherwise {FIX}"
         );
         Finding::new(Check::LostKeys, format!("{zone} is not published: {}", self.cause()), fix)
             .about(zone.key())

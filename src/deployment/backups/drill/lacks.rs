@@ -34,6 +34,9 @@ pub(super) async fn report(config: &Settings, backup: &Store, print: Print<'_>) 
     let (host, found) = (ServedDatabase::load(config), served_database::read(backup).await?);
     let is_known = host.mark_of(&found).is_some() || host.id == found.deployment;
     let (Some(folder), Some(deployment), true) = (&host.folder, &found.deployment, is_known) else {
+        if host.id.is_some() && found.deployment.is_some() {
+            print("warning: this backup is of another deployment than the one that this host serves");
+        }
         print(
             "no state folder of the backup's deployment can be read here, so what the backup lacks is unknown",
         );
