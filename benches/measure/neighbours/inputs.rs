@@ -169,6 +169,8 @@ pub(super) fn all() -> Vec<Input> {
         input(Empty, "DELETE /v2/quotas/{unique}", 204, "a project").admin(),
         input(Empty, "PATCH /admin/quotas/{unique}", 200, "a quota").admin().body(|_| of(&json!({"quota": {"zones": 1}}))),
         input(Empty, "DELETE /admin/quotas/{unique}", 204, "a project").admin(),
+        plain("GET /v2/deposits/{unique}?{long_query}", 403),
+        plain("POST /v2/deposits/{unique}?{long_query}", 400),
         input(Empty, "POST /v2/tsigkeys", 201, "the longest secret").admin().body(tsig_key),
         input(Empty, "GET /v2/tsigkeys/{tsigkey_id}", 200, "the longest secret").admin(),
         input(Empty, "GET /v2/tsigkeys/{tsigkey_id}/secondary_zones", 200, "a pool's key").admin(),

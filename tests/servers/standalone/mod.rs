@@ -10,6 +10,7 @@ mod closed_defaults;
 mod command_line;
 mod dead_aliases;
 mod default_file;
+mod deposits;
 mod designate_conf;
 mod designate_names;
 mod dev;
