@@ -80,6 +80,8 @@ async fn wrong_dump_is_not_served_and_the_right_one_is_still_repaired() {
         let other = load_dump(&hosts[0]).await;
         let client = Postgres::shared().client(name_of(&other)).await;
         client.batch_execute("UPDATE deployment SET database_id = 'staging'").await.unwrap();
+        // PostgreSQL renames no database that has a connection.
+        drop(client);
         replace(&url, &Postgres::shared().database().await).await;
         for host in &hosts {
             until("the empty database", || status(host).contains("is empty, but"));
