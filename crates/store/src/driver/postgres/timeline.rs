@@ -100,8 +100,9 @@ impl Timeline {
         self.0.has_refused_mark.load(Ordering::Relaxed)
     }
 
-    /// An empty database and a dump of an earlier release have no mark, so a query that fails counts too. A connection to
-    /// an empty database would stay in the pool while a dump is loaded. A standby may always lag.
+    /// True if a primary lacks the expected mark. A query that fails counts too, because an empty database and an old dump
+    /// have no table for it. A connection to an empty database would otherwise stay in the pool while a dump is loaded.
+    /// A standby is exempt, because it may always lag.
     async fn lacks_mark(&self, client: &Client) -> bool {
         let Some((deployment, mark)) = self.0.expected.lock().clone() else { return false };
         let sql = format!("SELECT {}", has_mark(&mark.to_string()));
