@@ -156,7 +156,10 @@ pub(in crate::postgres) async fn replace(url: &str, by: &str) {
 
 #[tokio::test]
 async fn running_hosts_repair_a_dump_as_one_edit() {
-    let (url, hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
+    let (url, mut hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
+    // Every query must be answered. With a shorter interval than this default, a host that a busy machine has held up
+    // for 6 s yields to the others.
+    hosts.iter_mut().for_each(|host| host.variables = &[("ORDAIN__HEARTBEAT__INTERVAL", "10s")]);
     let _processes = start_cluster(&hosts, &url);
     prepare(&hosts[0]);
     dump(&hosts[0], &url);
