@@ -37,6 +37,7 @@ struct Watch {
     exchange: Arc<dyn Exchange>,
     fitness: Fitness,
     heartbeat_interval: Duration,
+    started_at: Instant,
     read_at: Option<Instant>,
     behind_since: Option<Instant>,
 }
@@ -97,6 +98,7 @@ impl Assembly {
             exchange: Arc::clone(&self.dependencies.exchange),
             fitness: self.fitness.clone(),
             heartbeat_interval: self.config.heartbeat_interval,
+            started_at: Instant::now(),
             read_at: None,
             behind_since: None,
         };
@@ -142,7 +144,9 @@ impl Watch {
         let heartbeats = join_all(asked).await.into_iter().flatten().collect();
         // The database may have returned meanwhile.
         let (_, own) = self.beacon.own()?;
-        freshness::compare(own.heartbeat, &servers, &heartbeats, self.heartbeat_interval)
+        let waiting = (!self.fitness.allows(Activity::Dns)).then(|| self.started_at.elapsed());
+        let tolerance = freshness::tolerance(waiting, self.heartbeat_interval);
+        freshness::compare(own.heartbeat, &servers, &heartbeats, tolerance)
     }
 
     /// Reads the addresses once in a heartbeat interval, and more often while a new deployment has no pool.

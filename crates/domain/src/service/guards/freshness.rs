@@ -8,7 +8,7 @@
 //!   travels in the clear, but does not reveal that id. So a forged or replayed answer silences no server.
 //!
 //! A server that reads no new heartbeat asks the others over UDP, at their private and public addresses. It is
-//! behind while one has a heartbeat that is over three intervals later.
+//! behind while one has a heartbeat that is later by more than the [`tolerance`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -76,15 +76,24 @@ pub fn grace(heartbeat_interval: Duration) -> Duration {
     heartbeat_interval.saturating_mul(3) / 4
 }
 
-/// The report of a server that has read the heartbeat `own`, if others have read a much later one. A server does not
+/// How far behind the others a server may be. `waiting` is the time since its start, if it answers no queries yet.
+///
+/// Such a server first yields to any later heartbeat. Its machine may have gone back to a recent snapshot, and its
+/// database usually follows within seconds. After a power cut the database may stay away, so that wait ends.
+pub fn tolerance(waiting: Option<Duration>, heartbeat_interval: Duration) -> Duration {
+    let limit = beacon::max_silence(heartbeat_interval);
+    if waiting.is_some_and(|time| time < limit) { Duration::ZERO } else { limit }
+}
+
+/// The report of a server that has read the heartbeat `own`, if others have read a later one. A server does not
 /// know which of the `pools` it is in, so each must have such a server. Otherwise a whole pool could fall silent.
 pub fn compare(
     own: Timestamp,
     pools: &[BTreeSet<HostPort>],
     heartbeats: &BTreeMap<HostPort, Timestamp>,
-    heartbeat_interval: Duration,
+    tolerance: Duration,
 ) -> Option<Unfit> {
-    let limit = own.plus(beacon::max_silence(heartbeat_interval));
+    let limit = own.plus(tolerance);
     let is_newer = |at: &&HostPort| heartbeats.get(*at).is_some_and(|heartbeat| *heartbeat > limit);
     let newer: Vec<&HostPort> = pools.iter().map(|pool| pool.iter().find(is_newer)).collect::<Option<_>>()?;
     let at = newer.first()?;
@@ -127,10 +136,24 @@ mod tests {
                 heartbeats.extend(pool.iter().map(|at| (address(at), seconds(*at))));
             }
             assert_eq!(
-                compare(seconds(own), &pools, &heartbeats, INTERVAL).is_some(),
+                compare(seconds(own), &pools, &heartbeats, tolerance(None, INTERVAL)).is_some(),
                 is_behind,
                 "{own} {others:?}"
             );
+        }
+    }
+
+    #[test]
+    fn starting_server_first_yields_to_any_later_heartbeat() {
+        let other = HostPort::new("other", 53);
+        let pools = [BTreeSet::from([other.clone()])];
+        for (waiting, heartbeat, is_behind) in
+            [(0, 100, false), (0, 101, true), (29, 114, true), (30, 114, false), (30, 131, true)]
+        {
+            let heartbeats = BTreeMap::from([(other.clone(), seconds(heartbeat))]);
+            let tolerance = tolerance(Some(Duration::from_secs(waiting)), INTERVAL);
+            let unfit = compare(seconds(100), &pools, &heartbeats, tolerance);
+            assert_eq!(unfit.is_some(), is_behind, "{waiting} {heartbeat}");
         }
     }
 
