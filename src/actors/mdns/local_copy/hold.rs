@@ -5,7 +5,7 @@
 //! - The loader leaves a held zone alone, so memory has the file's version or none.
 
 use ordain_domain::ids::ZoneId;
-use ordain_store::repo::unrecovered::Unrecovered;
+use ordain_store::repo::unrecovered::{Unrecovered, awaits_publication};
 
 use super::row::Entry;
 use super::{CopyError, LocalCopy};
@@ -14,8 +14,16 @@ use crate::actors::mdns::changed_zones::Change;
 impl LocalCopy {
     /// Holds those of these zones that the copy has, and leaves all others to the database. Call this before zones are
     /// read from a database that may have gone back.
-    pub(crate) async fn hold(&self, deployment: &str, zones: Unrecovered) {
+    pub(crate) async fn hold(&self, deployment: &str, mut zones: Unrecovered) {
         let mut is_applied = self.is_hold_applied.lock().await;
+        let held = self.unrecovered.lock().clone();
+        for (id, generation) in held {
+            // Until an applied version is signed and published, the database still has the older one.
+            let read = self.loader.store().read(|tx| Box::pin(awaits_publication(tx, id)));
+            if !zones.contains_key(&id) && read.await != Ok(false) {
+                zones.insert(id, generation);
+            }
+        }
         if *is_applied && *self.unrecovered.lock() == zones {
             return;
         }

@@ -32,3 +32,11 @@ pub async fn with_rounds(tx: &mut dyn Tx) -> Result<(Vec<i64>, Unrecovered), Sto
     }
     Ok((rounds, zones))
 }
+
+/// True if a version of the zone was applied, and the published one is still older.
+pub async fn awaits_publication(tx: &mut dyn Tx, id: ZoneId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM recovered_zones r JOIN zones z ON z.id = r.zone_id WHERE r.zone_id = $1 \
+               AND r.outcome = 'applied' AND z.deleted = '0' AND z.published_generation <= r.generation \
+               AND z.published_generation < z.generation LIMIT 1";
+    Ok(tx.row(sql, args![id]).await?.is_some())
+}

@@ -80,6 +80,23 @@ async fn copy_is_served_and_kept_until_the_entry_ends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn copy_is_served_until_the_applied_version_is_published() {
+    let site = Site::new().await;
+    let id = site.changed_zone().await;
+    let mut process = site.start().await;
+    site.fail_recovery().await;
+    site.run(GO_BACK).await;
+    process.follow().await;
+    site.run("UPDATE recovered_zones SET outcome = 'applied'").await;
+    process.follow().await;
+    assert_eq!(serial(&process.mdns, "example.org.").await, Some(2));
+
+    site.run("UPDATE zones SET serial = 7, generation = 3, published_generation = 3").await;
+    process.follow().await;
+    assert_eq!(process.mdns.loader.zone_table().version(id).map(|zone| zone.serial.number()), Some(7));
+}
+
+#[tokio::test(start_paused = true)]
 async fn evicted_zone_comes_from_the_copy_while_others_follow_the_database() {
     let site = Site::new().await;
     let (id, other) = (site.changed_zone().await, site.fx.create("example.net.", 1).await);
