@@ -239,18 +239,23 @@ fn zone_that_only_a_target_has_is_saved() {
 }
 
 #[test]
-fn zone_that_is_created_again_after_a_restore_saves_the_servers_zone_first() {
-    run(async {
-        let spec = Spec::all_in_one().configured(|config| config.producer.audit.interval = Duration::ZERO);
-        let (world, _) = start(spec).await?;
-        recheck(world.store(), PoolId::DEFAULT).await?;
-        world.advance(60 * SECOND).await;
-        sql(&world, "DELETE FROM zones").await?;
-        let id = world.api().create_zone(ZONE).await?.id;
-        world.zone_becomes(&id, "ACTIVE").await?;
-        assert_eq!(saved_versions(&world).await?, [(Outcome::Saved, "first.example.org.".into())]);
-        Ok(())
-    });
+fn zone_that_is_created_again_after_a_loss_saves_the_servers_zone_first() {
+    for is_noticed in [true, false] {
+        run(async {
+            let spec =
+                Spec::all_in_one().configured(|config| config.producer.audit.interval = Duration::ZERO);
+            let (world, _) = start(spec).await?;
+            if is_noticed {
+                recheck(world.store(), PoolId::DEFAULT).await?;
+            }
+            world.advance(60 * SECOND).await;
+            sql(&world, "DELETE FROM zones").await?;
+            let id = world.api().create_zone(ZONE).await?.id;
+            world.zone_becomes(&id, "ACTIVE").await?;
+            assert_eq!(saved_versions(&world).await?, [(Outcome::Saved, "first.example.org.".into())]);
+            Ok(())
+        });
+    }
 }
 
 #[test]

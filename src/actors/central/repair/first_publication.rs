@@ -132,9 +132,8 @@ async fn to_ask(
     let mut zones = Vec::new();
     for zone in found.into_iter().filter(|zone| zone.kind != ZoneKind::Secondary) {
         let may_replace = if zone.kind == ZoneKind::Primary && zone.progress.propagated == Generation::NEVER {
-            // After a restore, an owner creates again the zone that has gone missing.
-            let check = serial_checks::of_zone(tx, &zone).await?;
-            check.round.is_some() && !check.is_due
+            // After a snapshot, an owner creates again the zone that has gone missing. A due check asks by itself.
+            !serial_checks::of_zone(tx, &zone).await?.is_due
         } else {
             zone.published_at.is_none_or(|at| at < began_at)
         };
