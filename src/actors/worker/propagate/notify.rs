@@ -126,12 +126,14 @@ impl NotifySender {
     }
 
     /// Asks these targets to transfer the zone, unless the previous request is still running. A server takes even a lower
-    /// serial on such a request, so one that is ahead of `published`, or may be, is not asked.
+    /// serial on such a request, so one that is ahead of `published` is not asked. Nor is one of `servers` that is
+    /// silent. Another target may take no queries from here at all.
     pub(crate) fn request_transfers(
         &mut self,
         targets: Vec<Arc<BoundTarget>>,
         zone: &ZoneSpec,
         published: Option<Serial>,
+        servers: Vec<HostPort>,
     ) {
         if targets.is_empty() || self.transfer_request.as_ref().is_some_and(|running| !running.is_finished())
         {
@@ -142,7 +144,8 @@ impl NotifySender {
             for bound in targets {
                 let at = bound.target.notify_at();
                 match ctx.stop.run_until_cancelled(ctx.poll(&at, bound.target.tsigkey_id, &zone.name)).await {
-                    None | Some(PollAnswer::NoAnswer(_)) => continue,
+                    None => continue,
+                    Some(PollAnswer::NoAnswer(_)) if servers.contains(&at) => continue,
                     Some(PollAnswer::Serial(served))
                         if published.is_some_and(|own| !own.is_at_least(served)) =>
                     {

@@ -431,7 +431,8 @@ impl Propagation {
             };
             let lagging = targets.filter(|bound| !is_spared(&bound.target)).cloned().collect();
             let published = self.published();
-            self.notifier.request_transfers(lagging, &self.zone, published);
+            let servers = pool.nameservers.iter().map(|server| server.at.clone()).collect();
+            self.notifier.request_transfers(lagging, &self.zone, published, servers);
         }
         self.repeat_catalog();
     }

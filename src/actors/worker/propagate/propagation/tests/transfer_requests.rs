@@ -28,14 +28,16 @@ impl Backend for Requests {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_misses_notify() {
-    for (is_ordain, served, behaviour, expected) in [
-        (false, 10, ServerBehaviour::Normal, 0),
-        (false, 9, ServerBehaviour::Normal, 1),
-        (true, 9, ServerBehaviour::Normal, 0),
-        (true, 9, ServerBehaviour::Refusing, 1),
+    for (is_ordain, is_listed, served, behaviour, expected) in [
+        (false, true, 10, ServerBehaviour::Normal, 0),
+        (false, true, 9, ServerBehaviour::Normal, 1),
+        (true, true, 9, ServerBehaviour::Normal, 0),
+        (true, true, 9, ServerBehaviour::Refusing, 1),
         // The request would replace a version that the database may have lost.
-        (false, 11, ServerBehaviour::Normal, 0),
-        (true, 9, ServerBehaviour::Silent, 0),
+        (false, true, 11, ServerBehaviour::Normal, 0),
+        (true, true, 9, ServerBehaviour::Silent, 0),
+        // A Designate whose mdns is behind a firewall.
+        (false, false, 9, ServerBehaviour::Silent, 1),
     ] {
         let mut fx = Fixture::new(2, |_| {}).await;
         let requests = Arc::new(Requests::default());
@@ -49,9 +51,13 @@ async fn only_a_server_that_lags_is_asked_and_another_ordain_only_if_it_misses_n
         sleep(Duration::from_millis(10)).await;
         fx.server(0).behave(behaviour);
         fx.server(1).behave(ServerBehaviour::Silent);
+        if !is_listed {
+            fx.pool.nameservers.remove(0);
+        }
         let mut propagation = fx.begin(1, 10);
         fx.publish(served);
-        assert!(timeout(Duration::from_secs(3), propagation.next_report()).await.is_err());
-        assert_eq!(*requests.0.lock(), expected, "{is_ordain} {served} {behaviour:?}");
+        let wait = Duration::from_secs(if is_listed { 3 } else { 8 });
+        assert!(timeout(wait, propagation.next_report()).await.is_err());
+        assert_eq!(*requests.0.lock(), expected, "{is_ordain} {is_listed} {served} {behaviour:?}");
     }
 }
