@@ -67,7 +67,6 @@ pub(super) struct Head<'f, 'a> {
 
 /// The type number that Windows DNS uses for WINS. WINSR is treated alike.
 pub(super) const WINS: RecordType = RecordType::Other(65281);
-pub(super) const DNSKEY: RecordType = RecordType::Other(48);
 pub(super) const TSIG: RecordType = RecordType::Other(250);
 
 /// Parses an optional TTL and class in either order, then the type. Skips the `[AGE:n]` stamp of Windows DNS.

@@ -3,9 +3,7 @@
 //! Invariants: a scanner retains no records; every call must pass the same text; [`reread`] returns the owner and data
 //! that the scanner returned for the same [`Source`].
 
-use super::entry::{
-    DNSKEY, Failure, Head, TSIG, WINS, invalid_data, read_data, read_head, read_name, read_ttl,
-};
+use super::entry::{Failure, Head, TSIG, WINS, invalid_data, read_data, read_head, read_name, read_ttl};
 use super::error::Problem;
 use super::generate::{Generator, Word};
 use super::lexer::{Entry, Lexer};
@@ -236,7 +234,7 @@ impl Scanner {
         let own = head.ttl.map(|seconds| self.ttl(entry, seconds)).transpose()?;
         if self.is_import && is_skipped(&head) {
             self.ttls.resolve(own, None);
-            if head.rtype == DNSKEY {
+            if head.rtype == RecordType::DNSKEY {
                 return Ok(Event::Key(entry.line, name, key_fields(&head)));
             }
             return Ok(match signer_tag(&head) {

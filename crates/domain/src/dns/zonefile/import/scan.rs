@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::super::entry::{DNSKEY, TSIG, WINS};
+use super::super::entry::{TSIG, WINS};
 use super::super::error::Problem;
 use super::super::report::{Findings, Report};
 use super::super::scanner::{Event, Scanner, Source};
@@ -208,7 +208,7 @@ impl Scan<'_> {
                                 .error(line, format!("the zone has more than {MAX_DNSKEYS} DNSKEY records")),
                         }
                     }
-                    self.skipped(line, DNSKEY);
+                    self.skipped(line, RecordType::DNSKEY);
                 }
                 Event::Error(line, failure) => {
                     self.error(line, failure.message);
