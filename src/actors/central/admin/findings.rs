@@ -211,7 +211,8 @@ async fn stale_zones(
         found.push(Finding::new(
             Check::Zones,
             format!("zones in ERROR: {count}{}", example(tx, pools, first).await?),
-            "correct that cause and run `ordain pool recheck`, or have the owner run `ordain zone delete ZONE`",
+            "correct that cause, and run `ordain pool recheck`. If the zone is obsolete, have the owner run \
+             `ordain zone delete ZONE`",
         ));
     }
     Ok(found)
