@@ -141,6 +141,7 @@ fn read(file: &CopyFile, id: ZoneId, has_expiry: bool) -> Result<Option<Served>,
         masters,
         sets,
         found_at: None,
+        lost_at: None,
     }))
 }
 

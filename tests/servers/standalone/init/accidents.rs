@@ -311,6 +311,8 @@ async fn rebuild_while_the_second_server_is_down_warns_and_loses_nothing() {
     assert!(site.rebuild().contains("cannot read the ledger"));
     assert!(status(&site.first).contains("no ledger has survived"));
     site.first.as_admin("record set example.org _challenge TXT robot");
+    let is_published = async || !ask(&site.ns1, "_challenge.example.org.", RecordType::TXT).await.is_empty();
+    until_async("the robot's change", is_published).await;
     site.ns2.start_again();
 
     until("the ledger", || !status(&site.first).contains("no ledger has survived"));

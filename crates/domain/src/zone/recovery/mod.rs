@@ -24,6 +24,7 @@ use crate::dns::ttl::Ttl;
 use crate::dns::zonefile::read_stored;
 use crate::ids::{PoolId, ProjectId, ZoneId};
 use crate::pool::catalog;
+use crate::time::Timestamp;
 
 /// A version of a zone, as a host has served it. A saved one is stored data, so a new field needs a default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +48,9 @@ pub struct Served {
     /// since the loss.
     #[serde(default)]
     pub found_at: Option<Generation>,
+    /// When the database was first used without this version, if a second server has shown that only later.
+    #[serde(default)]
+    pub lost_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -233,10 +233,12 @@ pub async fn saved(tx: &mut dyn Tx, name: &Name, since: Timestamp) -> Result<Vec
          ORDER BY g.noticed_at DESC, g.kept_mark"
     );
     let read = |mut row: Row| {
+        let (gap, served) = (read_gap(&mut row)?, row.json::<Served>("saved")?);
         Ok(Saved {
-            gap: read_gap(&mut row)?,
+            // What users have written counts from the loss, and not from when the version was saved.
+            gap: Gap { noticed_at: served.lost_at.unwrap_or(gap.noticed_at), ..gap },
             host: row.text("host")?,
-            served: row.json("saved")?,
+            served,
             is_superseded: row.bool("is_superseded")?,
         })
     };

@@ -11,7 +11,7 @@ use ordain_domain::zone::Zone;
 use ordain_domain::zone::alias::PLACEHOLDER;
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::recovery::{Served, ServedSet};
-use ordain_store::repo::{zone_states, zones};
+use ordain_store::repo::{recovery, zone_states, zones};
 use ordain_store::{StoreError, Tx};
 
 use super::Sighting;
@@ -27,6 +27,10 @@ pub(super) async fn of(
     let stored = zones::by_name(tx, name).await?.into_iter().find(|zone| zone.pool_id == *pool);
     let is_same = |zone: &&Zone| note.as_ref().is_none_or(|note| note.id == zone.id);
     let found_at = stored.as_ref().filter(is_same).map(|zone| zone.progress.published);
+    let gap = match note {
+        Some(note) => recovery::gap_of(tx, note.position).await?,
+        None => None,
+    };
     let (id, generation, ttl, unserved) = match (note, stored) {
         (Some(note), _) => {
             (note.id, note.generation, Some(note.default_ttl), Unserved::from_comments(&note.unserved))
@@ -52,6 +56,7 @@ pub(super) async fn of(
         masters,
         sets: Vec::new(),
         found_at,
+        lost_at: gap.map(|gap| gap.noticed_at),
     };
     let arrived = match arrived {
         Ok(arrived) => arrived,
