@@ -2,6 +2,9 @@
 -- with a negative mark contains none, and holds one version that a name server had.
 ALTER TABLE database_gaps ADD COLUMN is_noticed BOOLEAN NOT NULL DEFAULT TRUE;
 
+-- The kept_mark of the gap that has caused this round, if one has.
+ALTER TABLE check_rounds ADD COLUMN gap BIGINT;
+
 -- A backup was restored, and no host has had a ledger for it so far.
 ALTER TABLE database_mark ADD COLUMN lacks_ledger BOOLEAN NOT NULL DEFAULT FALSE;
 -- The incarnation of a database that has taken this one's place, as a second server has shown.

@@ -2,6 +2,9 @@
 -- with a negative mark contains none, and holds one version that a name server had.
 ALTER TABLE database_gaps ADD COLUMN is_noticed INTEGER NOT NULL DEFAULT 1;
 
+-- The kept_mark of the gap that has caused this round, if one has.
+ALTER TABLE check_rounds ADD COLUMN gap INTEGER;
+
 -- A backup was restored, and no host has had a ledger for it so far.
 ALTER TABLE database_mark ADD COLUMN lacks_ledger INTEGER NOT NULL DEFAULT 0;
 -- The incarnation of a database that has taken this one's place, as a second server has shown.

@@ -13,6 +13,7 @@ use ordain_domain::ids::PoolId;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::recovery::Outcome;
 use ordain_store::repo::recovered_zones::{self, Dismissed};
+use ordain_store::repo::recovery;
 use serde_json::json;
 
 use crate::support::client::Client as _;
@@ -134,6 +135,32 @@ fn audit_publishes_above_servers_after_an_unnoticed_restore() {
         );
         Ok(())
     });
+}
+
+#[test]
+fn restore_on_purpose_excuses_only_the_versions_of_its_own_round() {
+    for (is_later_accident, saved) in [(false, 0), (true, 1)] {
+        run(async {
+            let (world, id) = start(Spec::all_in_one()).await?;
+            if !is_later_accident {
+                lose_a_change(&world, &id).await?;
+            }
+            world.store().transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+            mark_as_restored(&world).await?;
+            if is_later_accident {
+                world.advance(HOUR).await;
+                sql(&world, "CREATE TABLE backup AS SELECT * FROM zones").await?;
+                add(world.api(), &id, "lost.example.org.", "A", "192.0.2.1").await;
+                world.advance(20 * SECOND).await;
+                sql(&world, "DELETE FROM recordsets WHERE name LIKE 'lost.%'").await?;
+                sql(&world, "UPDATE zones SET serial = (SELECT serial FROM backup)").await?;
+                recheck(world.store(), PoolId::DEFAULT).await?;
+            }
+            world.advance(HOUR).await;
+            assert_eq!(saved_versions(&world).await?.len(), saved, "{is_later_accident}");
+            Ok(())
+        });
+    }
 }
 
 async fn saved_versions(world: &World) -> Result<Vec<(Outcome, String)>, Failure> {

@@ -41,7 +41,8 @@ async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
         return Ok(false);
     }
     recovery::record_gap(tx, 0, now).await?;
-    begin_checks(tx, found.is_fail_over(), now).await.map(|()| true)
+    let gap = recovery::latest_gap(tx).await?;
+    begin_checks_for(tx, gap, found.is_fail_over(), now).await.map(|()| true)
 }
 
 /// Like [`notice`], for a host whose `mark` the database lacks. A snapshot has the stored identity, so only such a host
@@ -57,10 +58,12 @@ pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Res
                 recovery::record_gap(tx, mark, now).await?;
             }
             let is_new = recovery::notice_pause(tx, mark).await? || is_new;
+            let gap = recovery::gap_of(tx, mark).await?;
             if is_new {
-                begin_checks(tx, found.is_fail_over(), now).await?;
+                let cause = gap.or(recovery::latest_gap(tx).await?);
+                begin_checks_for(tx, cause, found.is_fail_over(), now).await?;
             }
-            Ok::<_, StoreError>((is_new, recovery::gap_of(tx, mark).await?))
+            Ok::<_, StoreError>((is_new, gap))
         })
     });
     let (is_new, gap) = noticed.await?;
@@ -68,6 +71,18 @@ pub(crate) async fn notice_lost(store: &Store, mark: i64, now: Timestamp) -> Res
         tracing::warn!("the database was restored or failed over, and lacks changes that this host has read");
     }
     Ok(gap)
+}
+
+/// Like [`begin_checks`]. The gap decides whether the versions that the checks find must be saved.
+async fn begin_checks_for(
+    tx: &mut dyn Tx,
+    gap: Option<Gap>,
+    is_fail_over: bool,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    begin_checks(tx, is_fail_over, now).await?;
+    let Some(gap) = gap else { return Ok(()) };
+    recovery::explain_round(tx, &gap).await
 }
 
 /// Has every zone compared with its name servers.

@@ -191,6 +191,20 @@ pub async fn latest_gap(tx: &mut dyn Tx) -> Result<Option<Gap>, StoreError> {
     tx.row(sql, args![]).await?.map(|mut row| read_gap(&mut row)).transpose()
 }
 
+/// Records that the round of checks which has just begun in every pool is due to this gap.
+pub async fn explain_round(tx: &mut dyn Tx, gap: &Gap) -> Result<(), StoreError> {
+    let sql = "UPDATE check_rounds SET gap = $1 WHERE round IN (SELECT round FROM pool_checks)";
+    tx.run(sql, args![gap.kept_mark]).await.map(drop)
+}
+
+/// The gap that has caused a round of checks. A recheck has none, nor has a loss that only a name server has shown.
+pub async fn gap_of_round(tx: &mut dyn Tx, round: Option<i64>) -> Result<Option<Gap>, StoreError> {
+    let sql = format!(
+        "SELECT {GAP} FROM database_gaps g JOIN check_rounds c ON c.gap = g.kept_mark WHERE c.round = $1"
+    );
+    tx.row(sql, args![round]).await?.map(|mut row| read_gap(&mut row)).transpose()
+}
+
 /// The gap in which a mark lies.
 pub async fn gap_of(tx: &mut dyn Tx, mark: i64) -> Result<Option<Gap>, StoreError> {
     let sql = format!("SELECT {GAP} FROM database_gaps g WHERE kept_mark < $1 AND next_mark > $1");

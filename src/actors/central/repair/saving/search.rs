@@ -244,7 +244,7 @@ async fn reported(tx: &mut dyn Tx, id: ZoneId, copies: &[NewerCopy]) -> Result<O
         return Ok(None);
     }
     let Some(pool) = pools::get(tx, zone.pool_id).await? else { return Ok(None) };
-    let gap = recovery::latest_gap(tx).await?;
+    let gap = recovery::gap_of_round(tx, check.round).await?;
     let duty_for = |copy: &NewerCopy| {
         let is_explained = check.is_due || check.next_serial_passes(copy.serial);
         let loss = match gap {
