@@ -125,7 +125,8 @@ pub(super) async fn recover_from_deposit(
     }
     log(&enforce(store, clock).await?);
     if !deposit.facts.is_empty() {
-        store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, false))).await?;
+        let written_by = deposit.head.incarnation;
+        store.transact(|tx| Box::pin(recovery::confirm_ledger(tx, written_by, clock.now()))).await?;
     }
     Ok(())
 }

@@ -218,8 +218,10 @@ impl Link {
             // Without the newer secrets key, nothing can be recovered, and only a person may give that up.
             Age::Older if incarnation == head.incarnation => incarnation.saturating_add(1),
             Age::Older | Age::Current | Age::Empty | Age::Foreign => {
-                if shown.is_genuine && store.read(|tx| Box::pin(recovery::lacks_ledger(tx))).await? {
-                    store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, false))).await?;
+                if shown.is_genuine {
+                    store
+                        .transact(|tx| Box::pin(recovery::confirm_ledger(tx, head.incarnation, clock.now())))
+                        .await?;
                 }
                 self.adopt(shown);
                 return Ok(());

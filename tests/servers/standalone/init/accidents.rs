@@ -325,6 +325,22 @@ async fn rebuild_while_the_second_server_is_down_warns_and_loses_nothing() {
 }
 
 #[tokio::test]
+async fn own_deposit_does_not_end_the_report_of_a_missing_ledger() {
+    let mut site = Site::after_a_day().await;
+    site.crash();
+    site.ns2.terminate();
+    let second = rusqlite::Connection::open(site.second.path("data/ordain.db")).unwrap();
+    second.execute_batch("DELETE FROM deposit_entries; DELETE FROM deposits").unwrap();
+    site.ns2.start_again();
+    site.rebuild();
+    until("the new deposit", || number(&site.second, "SELECT COUNT(*) FROM deposits") == 1);
+
+    site.ns1.terminate();
+    site.ns1.start_again();
+    assert!(status(&site.first).contains("no ledger has survived"));
+}
+
+#[tokio::test]
 async fn missing_database_is_recovered_with_a_backup_or_without() {
     let mut site = Site::after_a_day().await;
     for (command, has_old_file) in

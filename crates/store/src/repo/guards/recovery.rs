@@ -88,6 +88,15 @@ pub async fn set_lacks_ledger(tx: &mut dyn Tx, lacks: bool) -> Result<(), StoreE
     tx.run("UPDATE database_mark SET lacks_ledger = $1", args![lacks]).await.map(drop)
 }
 
+/// Records that the database has all that a deposit has. One that this database has written itself proves nothing
+/// about the time before its restore.
+pub async fn confirm_ledger(tx: &mut dyn Tx, written_by: i64, now: Timestamp) -> Result<(), StoreError> {
+    if lacks_ledger(tx).await? && written_by < incarnation(tx, now).await? {
+        set_lacks_ledger(tx, false).await?;
+    }
+    Ok(())
+}
+
 pub async fn lacks_ledger(tx: &mut dyn Tx) -> Result<bool, StoreError> {
     Ok(tx.row("SELECT 1 AS n FROM database_mark WHERE lacks_ledger", args![]).await?.is_some())
 }
