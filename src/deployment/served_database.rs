@@ -25,9 +25,6 @@ pub(super) struct Remembered {
     pub(super) deployment: String,
     pub(super) mark: i64,
     pub(super) primary: Primary,
-    /// Where the configuration has led, without a password.
-    #[serde(default)]
-    pub(super) location: String,
 }
 
 #[derive(Debug, Clone)]

@@ -4,7 +4,8 @@ use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
-use ordain_domain::service::guards::identity::replaced_finding;
+use ordain_domain::service::guards::identity::{foreign_finding, replaced_finding};
+use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::managed::Write;
@@ -19,7 +20,9 @@ use ordain_store::{Store, StoreError};
 pub use super::saved::Choice;
 use super::saved::{self, Counts};
 use crate::actors::central::repair::differences::{differences, with_later_changes};
+use crate::actors::central::repair::restore;
 use crate::deployment::backups::{BackupError, Print, print_credentials, revoke_all};
+use crate::deployment::comparison::own_user;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{deposit, open_store};
 
@@ -52,9 +55,17 @@ pub fn recover<'a>(
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
         let store = &open_store(settings).await?;
+        if store.schema_version().await?.is_none() {
+            return Err(BackupError::Refused(String::from(
+                "the database is empty; restore a backup first, or without one run `ordain db accept-empty`",
+            )));
+        }
         store.expect_schema().await?;
         match &request {
-            Request::List => Ok(list(store, print).await?),
+            Request::List => match foreign(settings, store).await? {
+                Some(finding) => Err(BackupError::Refused(finding.to_string())),
+                None => Ok(list(store, print).await?),
+            },
             Request::Show(name) => show(store, name, print).await,
             Request::Apply(choice) => apply(store, choice, print).await,
             Request::Dismiss(name) => {
@@ -177,19 +188,30 @@ async fn apply(store: &Store, choice: &Choice, print: Print<'_>) -> Result<(), B
     }
 }
 
+/// The finding of a host that has served another deployment's zones than those of this database.
+async fn foreign(settings: &Settings, store: &Store) -> Result<Option<Finding>, StoreError> {
+    let served = ServedDatabase::load(settings).id;
+    let is_foreign = served.is_some() && served != served_database::read(store).await?.deployment;
+    Ok((is_foreign && store.is_remote()).then(|| foreign_finding(&own_user(settings).location)))
+}
+
 async fn accept_other_database(
     settings: &Settings,
     store: &Store,
     print: Print<'_>,
 ) -> Result<(), BackupError> {
-    let host = ServedDatabase::load(settings);
-    if host.id.is_none() || host.id == served_database::read(store).await?.deployment {
+    if foreign(settings, store).await?.is_none() {
         return Err(BackupError::Refused(String::from(
             "this host has served no other deployment's zones, so nothing was changed; run this on a host that \
              reports another database, as root or as the service's user",
         )));
     }
-    let at = Clock::system().now().max(Timestamp::from_micros(host.remembered.mark.saturating_add(1)));
+    if store.read(|tx| Box::pin(identity::get(tx))).await?.is_restored() {
+        restore::notice(store, Clock::system().now()).await?;
+        store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, true))).await?;
+    }
+    let mark = ServedDatabase::load(settings).remembered.mark;
+    let at = Clock::system().now().max(Timestamp::from_micros(mark.saturating_add(1)));
     store.transact(|tx| Box::pin(recovery::accept(tx, at))).await?;
     print("accepted; the hosts now serve its zones, and keep their old local copies as zones.db.former");
     Ok(())

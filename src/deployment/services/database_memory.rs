@@ -197,8 +197,8 @@ impl DatabaseMemory {
     async fn read(&self, store: &Store) -> Result<(DatabaseIdentity, Option<i64>, Age), StoreError> {
         let served = &self.served;
         let has_copy = self.copy.is_some();
-        // `ordain db restore` is how a file is replaced, and a new URL is a person's choice too.
-        let is_in_place = store.is_remote() && served.remembered.location == self.location;
+        // `ordain db restore` is how a file is replaced, and it refuses another deployment's backup itself.
+        let is_file = !store.is_remote();
         let read = store.read(|tx| {
             Box::pin(async move {
                 let found = deployment::contents(tx).await?;
@@ -212,12 +212,10 @@ impl DatabaseMemory {
                     (Some(mark), None) if has_copy => !recovery::is_older_standby(tx, mark).await?,
                     _ => true,
                 };
-                let is_chosen = !is_in_place
+                let is_chosen = is_file
                     || marks.is_none()
                     || served.mark_of(&found).is_some()
-                    || recovery::accepted_at(tx)
-                        .await?
-                        .is_some_and(|at| at.micros() > served.remembered.mark);
+                    || recovery::is_accepted_after(tx, served.remembered.mark).await?;
                 let age = identity::age(&found, served.id.as_deref(), has_mark, is_chosen);
                 Ok((found, marks.map(|(mark, _)| mark), age))
             })
@@ -326,8 +324,7 @@ impl DatabaseMemory {
             && self.fitness.allows(Activity::PoolChanges)
         {
             let primary = timeline.map(Timeline::latest).unwrap_or_default();
-            self.served.remembered =
-                Remembered { deployment, mark, primary, location: self.location.clone() };
+            self.served.remembered = Remembered { deployment, mark, primary };
         }
         if let Some(timeline) = timeline {
             timeline.expect_mark(&self.served.remembered.deployment, self.served.remembered.mark);

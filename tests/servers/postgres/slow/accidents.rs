@@ -71,29 +71,38 @@ async fn restore_on_purpose_takes_back_records_but_no_revocation_or_key() {
 #[tokio::test]
 async fn wrong_dump_is_not_served_and_the_right_one_is_still_repaired() {
     let (url, hosts) = (Postgres::shared().database().await, empty_hosts::<3>());
-    let _processes = start_cluster(&hosts, &url);
+    let mut processes = start_cluster(&hosts, &url);
     prepare(&hosts[0]);
     dump(&hosts[0], &url);
     work_for_a_day(&hosts).await;
     assert!(hosts[0].run("db recover --other-database").unwrap_err().contains("nothing was changed"));
-    let load_wrong_dump = async || {
+    let wrong_dump = async || {
         let other = load_dump(&hosts[0]).await;
         let client = Postgres::shared().client(name_of(&other)).await;
-        client.batch_execute("UPDATE deployment SET database_id = 'staging'").await.unwrap();
-        // PostgreSQL renames no database that has a connection.
-        drop(client);
-        replace(&url, &Postgres::shared().database().await).await;
-        for host in &hosts {
-            until("the empty database", || status(host).contains("is empty, but"));
-        }
-        replace(&url, &other).await;
+        // `ordain db detach` leaves both behind.
+        let sql = "UPDATE deployment SET database_id = 'staging'; \
+                   UPDATE database_mark SET accepted_at = extract(epoch FROM now()) * 1000000";
+        client.batch_execute(sql).await.unwrap();
+        other
+    };
+    let expect_refusal = async || {
         for host in &hosts {
             until("the refusal", || status(host).contains("--other-database"));
-            assert_eq!(host.ask("www.example.org.", RecordType::A).await.unwrap(), ["192.0.2.2"]);
+            let ask = async || host.ask("www.example.org.", RecordType::A).await;
+            until_async("an answer", async || ask().await.is_ok()).await;
+            assert_eq!(ask().await.unwrap(), ["192.0.2.2"]);
+            assert!(host.run("db recover").unwrap_err().contains("--other-database"));
         }
     };
 
-    load_wrong_dump().await;
+    let other = wrong_dump().await;
+    replace(&url, &Postgres::shared().database().await).await;
+    for host in &hosts {
+        until("the empty database", || status(host).contains("is empty, but"));
+    }
+    assert!(hosts[0].run("db recover").unwrap_err().contains("db accept-empty"));
+    replace(&url, &other).await;
+    expect_refusal().await;
     replace(&url, &load_dump(&hosts[0]).await).await;
     until("the recovery", || {
         hosts[0].as_admin("record list example.org").is_ok_and(|all| all.contains("vpn"))
@@ -102,7 +111,14 @@ async fn wrong_dump_is_not_served_and_the_right_one_is_still_repaired() {
         until("the host to resume", || !status(host).contains("has gone back"));
     }
 
-    load_wrong_dump().await;
+    // A new URL is no better a sign that the dump is the right one.
+    let other = wrong_dump().await;
+    processes.iter_mut().for_each(Part::stop);
+    for (host, process) in hosts.iter().zip(&mut processes) {
+        std::fs::write(host.path("ordain.toml"), host.read("ordain.toml").replace(&url, &other)).unwrap();
+        process.start_again();
+    }
+    expect_refusal().await;
     hosts[1].run("db recover --other-database").unwrap();
     let has_other_data = async || {
         hosts[2].ask("www.example.org.", RecordType::A).await.is_ok_and(|found| found == ["192.0.2.1"])

@@ -155,8 +155,7 @@ pub fn replaced_finding() -> Finding {
 }
 
 /// `served` is the id of the database whose zones the host has served. `has_mark` is false if `found` lacks the newest
-/// mark that the host has read of it. `is_chosen` says that a person has led the host to `found`, by its URL or by a
-/// command.
+/// mark that the host has read of it. `is_chosen` says that a person has accepted `found` with a command.
 pub fn age(found: &DatabaseIdentity, served: Option<&str>, has_mark: bool, is_chosen: bool) -> Age {
     let ids = served.zip(found.deployment.as_deref());
     if served.is_some_and(|id| found.is_empty_replacement_of(id)) {
@@ -174,11 +173,9 @@ pub fn age(found: &DatabaseIdentity, served: Option<&str>, has_mark: bool, is_ch
 pub fn foreign_finding(location: &str) -> Finding {
     Finding::new(
         Check::DatabaseIdentity,
-        format!(
-            "another database: {location} now has another deployment's zones, so this host leaves it alone"
-        ),
-        "replace it by a dump of this deployment, and the hosts recover the rest. To serve those other zones instead, \
-         run `ordain db recover --other-database`",
+        format!("another database: {location} has another deployment's zones, so this host leaves it alone"),
+        "correct [database] url, or load a dump of this deployment, and the hosts recover the rest. To serve those \
+         other zones instead, run `ordain db recover --other-database`",
     )
 }
 

@@ -128,8 +128,15 @@ pub async fn is_going_back(tx: &mut dyn Tx) -> Result<bool, StoreError> {
     Ok(tx.row("SELECT 1 AS n FROM database_mark WHERE goes_back", args![]).await?.is_some())
 }
 
+/// True if a person has accepted this very database after `mark`. A dump carries the word that was given for its original.
+pub async fn is_accepted_after(tx: &mut dyn Tx, mark: i64) -> Result<bool, StoreError> {
+    let Some(at) = accepted_at(tx).await?.filter(|at| at.micros() > mark) else { return Ok(false) };
+    let found = identity::get(tx).await?;
+    Ok(!found.is_restored() && found.restored_at <= Some(at))
+}
+
 /// When a person has last called [`accept`].
-pub async fn accepted_at(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+async fn accepted_at(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
     let row = tx.row("SELECT accepted_at FROM database_mark", args![]).await?;
     Ok(row.map(|mut row| row.time_opt("accepted_at")).transpose()?.flatten())
 }
