@@ -69,7 +69,7 @@ pub(super) async fn is_outdated(
     });
     let (applied, pool) = read.await?;
     // Without a pool file, Ordain itself updates a pool of native targets.
-    let by_operator = pool.filter(|pool| pool.targets.iter().any(|target| target.driver != "native"));
+    let by_operator = pool.filter(|pool| pool.has_secondaries());
     let own = definition(config, file, digest(spec));
     if !own.is_outdated(&applied, by_operator.and_then(|pool| pool.updated_at)) {
         return Ok(false);

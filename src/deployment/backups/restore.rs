@@ -13,12 +13,13 @@ use std::sync::Arc;
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_domain::ids::ProjectId;
+use ordain_domain::pool::Pool;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_runtime::clock::Clock;
 use ordain_store::contents::{Contents, StoredZone};
 use ordain_store::repo::admin::deployment;
 use ordain_store::repo::ledger::credentials;
-use ordain_store::repo::recovery;
+use ordain_store::repo::{pools, recovery};
 use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, backup_sqlite, key_check};
 
@@ -119,7 +120,8 @@ pub fn restore<'a>(
             // Signing may have used up the first announcement, and the start records a gap of its own.
             copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
         } else {
-            if deposit.notes.is_empty() {
+            let pools = copy.store.read(|tx| Box::pin(pools::list(tx))).await?;
+            if deposit.notes.is_empty() && pools.iter().any(Pool::has_secondaries) {
                 print(
                     "warning: a name server that cannot list its zones, such as BIND, may have some that are newer than \
                      the backup; create each again, and `ordain db recover` then offers its records",

@@ -115,6 +115,11 @@ impl Pool {
         self.targets.iter().any(|target| target.driver == "native")
     }
 
+    /// True if a target is not built in, and so keeps zones of its own.
+    pub fn has_secondaries(&self) -> bool {
+        self.targets.iter().any(|target| target.driver != "native")
+    }
+
     /// The hosts that the pool names as servers of its zones, and that may therefore transfer them.
     pub fn transferring_hosts(&self) -> Vec<String> {
         let mut hosts = Vec::from_iter(self.nameservers.iter().map(|server| server.at.host.clone()));

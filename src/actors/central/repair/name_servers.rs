@@ -48,8 +48,7 @@ pub(crate) struct NameServers {
 
 /// The servers of a pool that can keep a version which the database has lost. Built-in ones repair the database themselves.
 pub(super) fn with_own_copies(pool: &Pool) -> &[Nameserver] {
-    let has_secondaries = pool.targets.iter().any(|target| target.driver != "native");
-    if has_secondaries && !has_own_serials(pool) { &pool.nameservers } else { &[] }
+    if pool.has_secondaries() && !has_own_serials(pool) { &pool.nameservers } else { &[] }
 }
 
 impl NameServers {

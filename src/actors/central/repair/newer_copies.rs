@@ -64,9 +64,7 @@ pub(crate) async fn record(
         // A parent that still awaits its own check does not count, because it may be held back too and would then
         // publish no new DS records.
         follows_parent: parent.is_some_and(|(_, check)| check.may_publish()),
-        has_secondaries: pools::get(tx, zone.pool_id)
-            .await?
-            .is_some_and(|pool| pool.targets.iter().any(|target| target.driver != "native")),
+        has_secondaries: pools::get(tx, zone.pool_id).await?.is_some_and(|pool| pool.has_secondaries()),
     };
     let stored = key_holds::get(tx, id).await?;
     let is_confirmed =
