@@ -61,6 +61,7 @@ pub(crate) mod producer;
 pub(crate) mod reconcile;
 pub mod sink;
 mod tables;
+pub(crate) mod unconfirmed;
 pub mod worker;
 
 /// Visits every message type of every service.

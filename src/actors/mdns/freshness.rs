@@ -22,6 +22,7 @@ use super::load::{Loader, Stale};
 use super::local_copy::LocalCopy;
 use super::notify_in::NotifyHandler;
 use super::read::StoreReader;
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::dns::authority::Peer;
 use crate::dns::server::{Backing, BackingError, ZoneReader};
 use crate::dns::tsig::Keyring;
@@ -46,6 +47,7 @@ pub(super) struct Freshness {
     keys: Arc<Keys>,
     changes: IxfrReader,
     copy: Option<Arc<LocalCopy>>,
+    unconfirmed: Unconfirmed,
 }
 
 impl Freshness {
@@ -56,8 +58,18 @@ impl Freshness {
         keys: Arc<Keys>,
         changes: IxfrReader,
         copy: Option<Arc<LocalCopy>>,
+        unconfirmed: Unconfirmed,
     ) -> Self {
-        Self { loader, queue: Batcher::default(), max_waiters, notify_handler, keys, changes, copy }
+        Self {
+            loader,
+            queue: Batcher::default(),
+            max_waiters,
+            notify_handler,
+            keys,
+            changes,
+            copy,
+            unconfirmed,
+        }
     }
 
     /// Queues a freshness check. The receiver resolves once memory is current.
@@ -114,6 +126,14 @@ impl Backing for Freshness {
             return Ok(None);
         }
         self.changes.since(zone, since).await.map_err(|error| BackingError { reason: error.to_string() })
+    }
+
+    async fn admit_full_transfer(&self) -> Result<(), BackingError> {
+        // The database is closed while the second server's versions are being saved.
+        if self.unconfirmed.await_none().await || self.loader.store().is_open() {
+            return Ok(());
+        }
+        Err(BackingError { reason: String::from("a second server has versions that are not saved yet") })
     }
 
     async fn open(&self, zone: ZoneId) -> Result<Option<Box<dyn ZoneReader>>, BackingError> {

@@ -61,6 +61,7 @@ use updates::UpdateForwarder;
 
 pub(crate) use self::pools::PoolRule;
 use crate::actors::central::api::Central;
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::actors::worker::api::Worker;
 use crate::dns::authority::zone_table::ZoneTable;
 use crate::dns::authority::{Authority, Peer};
@@ -95,7 +96,7 @@ impl MdnsService {
         worker: Option<ServiceRef<Worker>>,
         central: Option<ServiceRef<Central>>,
     ) -> Self {
-        Self::with_copy(settings, store, clock, (worker, central), None)
+        Self::with_copy(settings, store, clock, (worker, central), None, Unconfirmed::default())
     }
 
     /// Like [`Self::from_settings`], with a local copy if `place` is given.
@@ -105,6 +106,7 @@ impl MdnsService {
         clock: Clock,
         (worker, central): (Option<ServiceRef<Worker>>, Option<ServiceRef<Central>>),
         place: Option<Place>,
+        unconfirmed: Unconfirmed,
     ) -> Self {
         let config = settings.mdns.clone();
         // The `[api]` section of this process applies until the deployment has found a running API.
@@ -163,6 +165,7 @@ impl MdnsService {
             Arc::clone(&keys),
             changes,
             copy.clone(),
+            unconfirmed,
         ));
         // A transfer from the database holds a connection until its client has read it all.
         let transfers = if config.answer_queries { usize::MAX } else { MAX_DATABASE_TRANSFERS };

@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
@@ -27,6 +26,7 @@ use super::ledger::Survivors;
 use super::record::record_restored;
 use super::{BackupError, Print, PrivateCopy, failed, ledger};
 use crate::actors::central::repair::saving::Saver;
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::recovery::save_lost_versions;
 use crate::deployment::recovery::saved::{self, Choice};
 use crate::deployment::{Dependencies, deposit};
@@ -103,7 +103,8 @@ pub fn restore<'a>(
         if is_whole {
             copy.store.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
         } else {
-            let saver = Saver::new(Dependencies::real().name_servers(config, &copy.store, Arc::default()));
+            let saver =
+                Saver::new(Dependencies::real().name_servers(config, &copy.store, Unconfirmed::default()));
             save_lost_versions(&copy.store, clock, &saver, &deposit, None).await?;
         }
         let applied = ledger::apply(&copy.store, facts, options.dnssec_keys, current.as_ref()).await?;

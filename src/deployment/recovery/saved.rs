@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use ordain_config::Settings;
 use ordain_domain::dns::name::Name;
@@ -19,6 +18,7 @@ use ordain_store::{Store, StoreError};
 use super::recover_from_deposit;
 use crate::actors::central::recovery::{Failure, Recovery};
 use crate::actors::central::repair::saving::Saver;
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::backups::Print;
 use crate::deployment::{Dependencies, deposit};
 
@@ -128,7 +128,7 @@ pub(in crate::deployment) async fn take_over(
     let remembered = store.read(|tx| Box::pin(recovery::successor(tx, began_at))).await?;
     let successor =
         Timestamp::from_micros(deposit.head.incarnation.max(remembered.unwrap_or(0)).saturating_add(1));
-    let saver = Saver::new(Dependencies::real().name_servers(settings, store, Arc::default()));
+    let saver = Saver::new(Dependencies::real().name_servers(settings, store, Unconfirmed::default()));
     recover_from_deposit(store, clock, &saver, deposit, None).await?;
     apply(store, &Choice::default(), began_at, print).await?;
     store.transact(|tx| Box::pin(recovery::accept(tx, clock.now().max(successor)))).await

@@ -49,6 +49,7 @@ impl Assembly {
             self.dependencies.clock,
             (Some(self.transport.service_ref()), Some(self.transport.service_ref())),
             served_database::copy_place(&self.config),
+            self.unconfirmed.clone(),
         ));
         NameServer { service, store, listening: OnceCell::new(), admitted: CancellationToken::new() }
     }

@@ -62,8 +62,9 @@ use super::startup_retry::retry_with_backoff;
 use super::{
     Dependencies, ServiceName, StartError, connect, former_defaults, pools, singleton, telemetry, token_floor,
 };
-use crate::actors::central::repair::name_servers::{NameServers, Unconfirmed};
+use crate::actors::central::repair::name_servers::NameServers;
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::http::ServerHandle;
@@ -185,7 +186,7 @@ impl Assembly {
     }
 
     fn name_servers(&self, store: &Store) -> Arc<NameServers> {
-        self.dependencies.name_servers(&self.config, store, Arc::clone(&self.unconfirmed))
+        self.dependencies.name_servers(&self.config, store, self.unconfirmed.clone())
     }
 
     pub(super) fn transport(&self) -> Arc<dyn Transport> {

@@ -21,10 +21,10 @@ use tokio::time::{Instant, sleep};
 
 use super::Assembly;
 use super::fitness::{Fitness, Guard};
-use crate::actors::central::repair::name_servers::Unconfirmed;
 use crate::actors::central::repair::saving::Saver;
 use crate::actors::lifecycle::Tier;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::comparison::own_user;
 use crate::deployment::deposit::{PendingFiles, SecondServer, SendError, Sender, ShownHead, second_servers};
 use crate::deployment::recovery::recover_from_deposit;
@@ -75,7 +75,7 @@ impl Assembly {
             fitness: self.fitness.clone(),
             saver: Saver::new(self.name_servers(store)),
             location: own_user(&self.config).location,
-            unconfirmed: Arc::clone(&self.unconfirmed),
+            unconfirmed: self.unconfirmed.clone(),
             listed: None,
             links: Vec::new(),
         };
@@ -107,7 +107,7 @@ impl DepositWatch {
         // A replaced server must stay away from the second server's zones.
         let is_current = matches!(age, Ok(Age::Current));
         let unconfirmed = self.links.iter().filter(|link| !is_current || link.is_silent);
-        *self.unconfirmed.lock() = unconfirmed.map(|link| link.server.target.notify_at()).collect();
+        self.unconfirmed.set(unconfirmed.map(|link| link.server.target.notify_at()).collect());
         age
     }
 

@@ -36,6 +36,10 @@ pub trait Backing: Send + Sync + 'static {
     async fn difference(&self, _zone: ZoneId, _since: Serial) -> Result<Option<Difference>, BackingError> {
         Ok(None)
     }
+    /// Fails if a full transfer could replace the only copy of a version that the database has lost.
+    async fn admit_full_transfer(&self) -> Result<(), BackingError> {
+        Ok(())
+    }
     /// Opens a zone's published version for a transfer; `None` if there is none.
     async fn open(&self, zone: ZoneId) -> Result<Option<Box<dyn ZoneReader>>, BackingError>;
 }

@@ -57,6 +57,8 @@ impl Responder {
         let incremental = difference.is_some();
         let sent = if let Some(difference) = difference {
             self.transfer_changes(request, &difference, sink).await
+        } else if let Err(error) = self.backing.admit_full_transfer().await {
+            Err(error.into())
         } else if request.zone().is_complete() {
             self.transfer_memory(request, sink).await
         } else {

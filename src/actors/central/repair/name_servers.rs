@@ -22,6 +22,7 @@ use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::dns::client::{Arrived, Exchange, PollAnswer, Signed, TransferLimits, Transfers, poll_serial};
 use crate::dns::tsig::{Key, SignedBy};
 
@@ -30,9 +31,6 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 /// Below the time for which a worker waits for central.
 const MAX_TRANSFER_WAIT: Duration = Duration::from_secs(5);
 const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-
-/// The second servers whose deposit has not been read since they last failed. Their versions must not be replaced.
-pub(crate) type Unconfirmed = Arc<Mutex<BTreeSet<HostPort>>>;
 
 #[derive(Debug)]
 pub(crate) struct NameServers {

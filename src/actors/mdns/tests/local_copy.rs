@@ -17,6 +17,7 @@ use super::transfers::{SECRET, signed_query};
 use super::*;
 use crate::actors::mdns::local_copy::{CopyError, FILE_NAME, Writer};
 use crate::actors::reconcile::Next;
+use crate::actors::unconfirmed::Unconfirmed;
 
 mod export;
 mod unrecovered;
@@ -57,7 +58,14 @@ impl Site {
         let permissions = watch::Sender::default();
         let store = self.fx.store.clone().with_permissions(permissions.subscribe()).for_dns();
         let place = Place { folder: self.folder.path().to_owned(), served: Some(served.to_owned()) };
-        let mdns = MdnsService::with_copy(&self.settings, store, self.fx.clock, (None, None), Some(place));
+        let mdns = MdnsService::with_copy(
+            &self.settings,
+            store,
+            self.fx.clock,
+            (None, None),
+            Some(place),
+            Unconfirmed::default(),
+        );
         let copy = mdns.copy.clone().unwrap();
         Process { writer: Writer::new(Arc::clone(&copy), Duration::ZERO), mdns, copy, permissions }
     }

@@ -36,7 +36,7 @@ impl Saver {
         id: ZoneId,
         copies: &[NewerCopy],
     ) -> Result<(), StoreError> {
-        if copies.iter().any(|copy| self.servers.unconfirmed.lock().contains(&copy.server)) {
+        if copies.iter().any(|copy| self.servers.unconfirmed.contains(&copy.server)) {
             let reason =
                 String::from("a second server is ahead, and has not said yet which first server it follows");
             return Err(StoreError::Unavailable { reason });
