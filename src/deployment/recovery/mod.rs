@@ -73,14 +73,18 @@ pub(super) async fn recover(store: &Store, clock: Clock, memory: Memory<'_>) -> 
     if !expects_copies && !gap.is_deliberate {
         saver.save_all(Vec::new()).await?;
     }
+    // Every ledger has a fact about a pool. Release 0.7.0 has left a copy without one.
+    let has_ledger = ledger.facts(deployment).await.is_ok_and(|facts| !facts.is_empty());
     apply_ledger(store, clock, ledger, deployment).await?;
-    store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, false))).await?;
+    if has_ledger || !gap.is_recovered {
+        store.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, !has_ledger))).await?;
+    }
     if gap.is_deliberate {
         return Ok(());
     }
     let recovery = Recovery { store, clock, gap, host };
     let has_read = match copy {
-        Some(copy) => match offer_all(&recovery, copy, deployment).await {
+        Some(copy) => match offer_all(&recovery, copy, deployment, has_ledger).await {
             // Waiting repairs no file. The writer keeps it under another name.
             Err(RecoveryError::Copy(CopyError::Invalid(reason))) => {
                 tracing::error!(reason, "the local copy is damaged, so this host recovers no more zones");
@@ -178,6 +182,7 @@ async fn offer_all(
     recovery: &Recovery<'_>,
     copy: &LocalCopy,
     deployment: &str,
+    has_ledger: bool,
 ) -> Result<bool, RecoveryError> {
     if !copy.open_for(deployment).await? {
         return Ok(false);
@@ -191,7 +196,8 @@ async fn offer_all(
         let last = page.get(PAGE_SIZE as usize - 1).map(|zone| zone.id);
         let differences = copy.compare_range(after, last, page).await?;
         for id in differences.other {
-            match copy.served(id).await {
+            // A ledger can be a step of a rollover ahead of the copy, so the keys are compared only without one.
+            match copy.served(id, !has_ledger).await {
                 Ok(Some(served)) if !served.is_catalog() => recovery.offer(&served, witness).await?,
                 Ok(_) => {}
                 Err(CopyError::Invalid(reason)) => {

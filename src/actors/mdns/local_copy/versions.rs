@@ -92,14 +92,14 @@ impl LocalCopy {
         compared.await
     }
 
-    /// Returns `None` if the copy has no records of the zone.
-    pub(crate) async fn served(&self, id: ZoneId) -> Result<Option<Served>, CopyError> {
+    /// Returns `None` if the copy has no records of the zone. `with_keys` includes a primary zone's DNSKEY set.
+    pub(crate) async fn served(&self, id: ZoneId, with_keys: bool) -> Result<Option<Served>, CopyError> {
         let has_expiry = self.stored.lock().expiries.contains_key(&id);
-        self.with_file(move |file| read(file, id, has_expiry)).await
+        self.with_file(move |file| read(file, id, has_expiry, with_keys)).await
     }
 }
 
-fn read(file: &CopyFile, id: ZoneId, has_expiry: bool) -> Result<Option<Served>, CopyError> {
+fn read(file: &CopyFile, id: ZoneId, has_expiry: bool, with_keys: bool) -> Result<Option<Served>, CopyError> {
     let Some(zone) = file.zone(id, false)? else { return Ok(None) };
     let version = zone.version();
     let Unserved { project, aliases, masters } = Unserved::from_comments(&file.comments(id)?);
@@ -112,7 +112,7 @@ fn read(file: &CopyFile, id: ZoneId, has_expiry: bool) -> Result<Option<Served>,
             let kind = RecordType::from_number(set.kind());
             let records = Vec::from_iter(set.records().map(|data| text_of(kind, data)));
             let is_ours = kind.is_signing_data() || (kind == RecordType::Ptr && records == [PLACEHOLDER]);
-            if is_ours && !is_secondary {
+            if is_ours && !is_secondary && !(with_keys && kind == RecordType::DNSKEY) {
                 continue;
             }
             let is_of_child =

@@ -42,7 +42,8 @@ pub struct Served {
     pub is_secondary: bool,
     /// Those of a secondary zone, if the host has learnt them.
     pub masters: Vec<HostPort>,
-    /// With the aliases, and without what Ordain's signer has added. A name server's version has its DNSKEY set.
+    /// With the aliases, and without what Ordain's signer has added. It has its DNSKEY set if no ledger
+    /// vouches for the keys.
     pub sets: Vec<ServedSet>,
     /// The generation that the database had published when a name server's version was found. Later ones are changes
     /// since the loss.
