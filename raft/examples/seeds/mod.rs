@@ -91,7 +91,10 @@ impl Runner {
                 option => {
                     let value = value();
                     assert!(defect(option, &value), "unknown option {option}");
-                    runner.defect += &format!(" {option} {value}");
+                    // The command has the layout already, and a run on it must not end at its first failure.
+                    if option != "--layout" {
+                        runner.defect += &format!(" {option} {value}");
+                    }
                 }
             }
         }
