@@ -9,12 +9,15 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::executor::block_on;
 use futures::future::BoxFuture;
 use ordain::internal::testing::liveness::Liveness;
+use ordain_store::driver::Timeline;
 use ordain_store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 use parking_lot::Mutex;
 use tokio::task::unconstrained;
@@ -50,6 +53,9 @@ pub(super) struct Database {
     writer: Arc<Writer>,
     db_faults: Arc<Mutex<DbFaults>>,
     rng: Arc<Mutex<ScheduleRng>>,
+    timeline: Timeline,
+    /// The server, and its number of loads, to which the process has a connection.
+    connected: Mutex<Option<(PathBuf, usize)>>,
 }
 
 struct ObservedTx {
@@ -96,6 +102,8 @@ impl Database {
             writer: Arc::clone(writer),
             db_faults: Arc::clone(db_faults),
             rng: Arc::new(Mutex::new(rng)),
+            timeline: Timeline::default(),
+            connected: Mutex::default(),
         }
     }
 
@@ -129,7 +137,15 @@ impl Driver for Database {
                 return Err(StoreError::Unavailable { reason: "injected fault".to_owned() });
             }
             let server = self.server();
-            let inner = self.life.while_alive(server.driver.begin(mode)).await?;
+            let mut inner = self.life.while_alive(server.driver.begin(mode)).await?;
+            // A restore or a fail-over ends the connections, and PostgreSQL's driver checks each new one.
+            let connection = Some((server.file.clone(), server.loads.load(Ordering::Relaxed)));
+            if *self.connected.lock() != connection {
+                if !run_sync(self.timeline.admits(&mut *inner)) {
+                    return Err(StoreError::Unavailable { reason: "the database has gone back".to_owned() });
+                }
+                *self.connected.lock() = connection;
+            }
             let lost_commit = self.lost_commit(db_faults);
             Ok(Box::new(ObservedTx {
                 inner: Some(inner),
@@ -146,6 +162,10 @@ impl Driver for Database {
                 pause: self.pause(),
             }) as Box<dyn Tx>)
         })
+    }
+
+    fn timeline(&self) -> Option<&Timeline> {
+        Some(&self.timeline)
     }
 
     fn is_remote(&self) -> bool {

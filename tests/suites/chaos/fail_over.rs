@@ -20,8 +20,10 @@ use super::schedule_rng::ScheduleRng;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for an equal host to notice that another has followed a fail-over.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(8);
-/// The time for every process to resume once all faults are healed.
-const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time for every process to resume once all faults are healed. A separate central may first wait 30 s for an mdns.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(35);
+/// The time for a process to notice that its database has gone back.
+const COMPARISON_TIME: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(
     region: &Region,
@@ -56,7 +58,10 @@ pub(super) async fn run(
                 check_takes_no_write(region, at).await;
             }
         }
-        if let Some(at) = first.iter().find(|at| region.holds_back(**at)) {
+        // A process pauses while it gives the standby what that lacks, or waits for a host with a local copy to do so.
+        let yields =
+            |at: &&usize| region.holds_back(**at).is_some_and(|reason| !reason.contains("has gone back"));
+        if let Some(at) = first.iter().find(yields) {
             let name = &region.nodes[*at].name;
             region.trace.violation("H1", format_args!("{name} stops serving in favour of the old primary"));
         }
@@ -78,9 +83,10 @@ async fn check_takes_no_write(region: &Region, at: usize) {
 
 /// Waits until no process holds back, and every central takes requests.
 pub(super) async fn check_resumed(region: &Region) {
+    sleep(COMPARISON_TIME).await;
     let end = Instant::now() + RESUME_TIMEOUT;
     for (at, node) in region.nodes.iter().enumerate() {
-        while region.holds_back(at)
+        while region.holds_back(at).is_some()
             || node.services.contains(&ServiceName::Central) && !answers(region, at).await
         {
             if Instant::now() >= end {

@@ -111,8 +111,9 @@ impl FinalChecks<'_> {
                 list(api, &target, "recordsets").await?.into_iter().filter(|set| set["type"] != "ALIAS")
             {
                 let records = set["records"].as_array().into_iter().flatten().filter_map(Value::as_str);
-                content
-                    .insert((text(&set, "name"), text(&set, "type")), records.map(str::to_owned).collect());
+                // A recovered TXT record has quotes, and the servers' text has none.
+                let records = records.map(|record| record.trim_matches('"').to_owned());
+                content.insert((text(&set, "name"), text(&set, "type")), records.collect());
             }
             shown.insert(Name::parse(&text(zone, "name"))?, (zone["serial"].as_u64(), content));
         }

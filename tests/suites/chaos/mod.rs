@@ -4,7 +4,7 @@
 //! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
 //! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
 //! all faults are healed and the system must converge. It must do so again after a second part, in which the database
-//! goes back or fails over, a recovery is killed, keys are replaced, and a second deployment runs on a backup. In half of the runs,
+//! goes back, fails over or returns to a former primary, a recovery is killed, keys are replaced, and a second deployment runs on a backup. In half of the runs,
 //! the database is then emptied, or one host gets a wrong clock. In others, hosts restart without the database. These
 //! properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
@@ -25,7 +25,7 @@
 //! | P | A name server that restarts without the database serves the same records as before, within 5 s. |
 //!
 //! Clocks differ by up to 1.5 s, and after a fail-over some hosts keep the old primary for up to 30 s. After the
-//! faults, no process may hold back for more than 30 s, and every zone must be ACTIVE or deleted within 60 s. After
+//! faults, no process may hold back for more than 35 s, and every zone must be ACTIVE or deleted within 60 s. After
 //! one more audit interval, which starts no earlier than 60 s after a worker's death, the servers and every mdns must
 //! have the API's records.
 //!

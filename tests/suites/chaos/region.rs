@@ -79,6 +79,7 @@ pub(super) struct Region {
     pub(super) targets: RefCell<BTreeMap<&'static str, String>>,
     /// A standby has been promoted, and the old primary still takes writes.
     pub(super) has_two_primaries: Cell<bool>,
+    pub(super) has_lost_ledgers: Cell<bool>,
     /// When a process with a worker was last killed or stopped.
     pub(super) worker_died_at: Cell<Option<Instant>>,
     pub(super) net: WorldNet,
@@ -152,6 +153,7 @@ impl Region {
             ignores_catalog: (0..consumers).map(|_| Rc::default()).collect(),
             targets: RefCell::default(),
             has_two_primaries: Cell::default(),
+            has_lost_ledgers: Cell::default(),
             worker_died_at: Cell::default(),
             layout,
             nodes: nodes(layout, rng, &primary),
@@ -188,11 +190,6 @@ impl Region {
     /// A SQLite file with the schema and nothing else.
     pub(super) fn blank_file(&self) -> PathBuf {
         self.folder.path().join("blank.db")
-    }
-
-    /// A connection to the primary without faults.
-    pub(super) fn operator_store(&self) -> Store {
-        self.store_on(&self.primary, "operator", &Liveness::default())
     }
 
     pub(super) fn store_on(&self, server: &Arc<DatabaseServer>, user: &str, life: &Liveness) -> Store {
@@ -410,11 +407,11 @@ impl Region {
         running.and_then(|r| r.as_ref().map(|p| p.writer.instances.lock().clone())).unwrap_or_default()
     }
 
-    /// True if the node's process is serving, and reports that it holds back or that its database differs.
-    pub(super) fn holds_back(&self, at: usize) -> bool {
+    /// Why the node's process holds back or finds that its database differs, if it is serving.
+    pub(super) fn holds_back(&self, at: usize) -> Option<String> {
         let running = self.nodes[at].running.borrow();
-        let deployment = running.as_ref().and_then(|process| process.deployment.as_ref());
-        deployment.is_some_and(|deployment| deployment.health().is_missing(DEPLOYMENT))
+        let failing = running.as_ref()?.deployment.as_ref()?.health().failing_for(Duration::ZERO);
+        failing.into_iter().find_map(|(name, reason)| (name == DEPLOYMENT).then_some(reason))
     }
 
     /// Returns one of the running APIs and the liveness of its process.

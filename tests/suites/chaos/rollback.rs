@@ -6,7 +6,6 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::http::Method;
@@ -15,6 +14,7 @@ use ordain::internal::actors::central::pools::recheck::recheck;
 use ordain::testing::Failure;
 use ordain_domain::ids::PoolId;
 use ordain_store::backup_sqlite;
+use ordain_store::repo::recovery;
 use rusqlite::Connection;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -75,6 +75,8 @@ pub(super) async fn run(
         // A real step of a rollover takes longer than two primaries run side by side.
         signed.is_resting.set(true);
         fail_over::run(region, version, rng).await?;
+    } else if region.without.is_none() && rng.percent(20) {
+        return_to_former_primary(region, version, lost, rng).await?;
     } else {
         go_back(region, version, lost, faults > 0, rng).await?;
     }
@@ -118,14 +120,13 @@ async fn go_back(
         region.trace.fault(format_args!("the hosts lose their memories of the database"));
         lose_memories(region)?;
     }
-    let lead_to = |server| region.nodes.iter().for_each(|node| *node.route.lock() = Arc::clone(server));
     if !stops && rng.percent(30) {
         region.trace.fault(format_args!("the database is empty until the backup is loaded"));
-        lead_to(&region.empty);
+        region.lead_to(&region.empty);
         sleep(rng.millis(0..=4000)).await;
     }
     region.primary.load(&backup)?;
-    lead_to(&region.primary);
+    region.lead_to(&region.primary);
     version.lose()?;
     if is_snapshot && !is_off && rng.percent(30) {
         recheck(&region.operator_store(), PoolId::DEFAULT).await?;
@@ -139,8 +140,34 @@ async fn go_back(
     Ok(())
 }
 
+/// Fails over, loses the promoted server after the time `lost`, and goes on with the former primary. Only PostgreSQL's
+/// driver refuses such a server, so here the operator accepts it at once.
+async fn return_to_former_primary(
+    region: &Rc<Region>,
+    version: &Rc<LostVersion>,
+    lost: Duration,
+    rng: &mut ScheduleRng,
+) -> Result<(), Failure> {
+    sleep(rng.millis(500..=3000)).await;
+    region.trace.fault(format_args!("the standby is promoted"));
+    region.standby.load(&region.primary.file)?;
+    region.lead_to(&region.standby);
+    version.change();
+    sleep(lost).await;
+
+    region.trace.fault(format_args!("the power fails, and only the former primary returns"));
+    region.end();
+    region.lead_to(&region.primary);
+    version.lose()?;
+    let now = region.clock(Duration::ZERO).now();
+    region.operator_store().transact(|tx| Box::pin(recovery::accept(tx, now))).await?;
+    (0..region.nodes.len()).for_each(|at| region.start(at));
+    kill_during_recovery(region, rng).await;
+    Ok(())
+}
+
 /// In half of the runs, kills a process within the time that the recovery takes, and starts it again.
-async fn kill_during_recovery(region: &Rc<Region>, rng: &mut ScheduleRng) {
+pub(super) async fn kill_during_recovery(region: &Rc<Region>, rng: &mut ScheduleRng) {
     let at = rng.below(region.nodes.len());
     if rng.percent(50) {
         let longest = if rng.percent(50) { 50 } else { 2500 };
@@ -153,6 +180,7 @@ async fn kill_during_recovery(region: &Rc<Region>, rng: &mut ScheduleRng) {
 
 /// Takes from each stopped node what would let it repair the database.
 fn lose_memories(region: &Region) -> Result<(), Failure> {
+    region.has_lost_ledgers.set(true);
     for node in region.folder.path().read_dir()? {
         let folder = node?.path();
         for file in ["database.json", "ledger.db"] {

@@ -12,6 +12,8 @@ use hickory_proto::serialize::binary::BinEncodable as _;
 use ordain::testing::Failure;
 use ordain_config::DnssecConfig;
 use ordain_domain::dns::name::Name;
+use ordain_domain::zone::recovery::{Outcome, Recovered};
+use ordain_store::repo::recovered_zones::{self, Dismissed};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -100,10 +102,21 @@ impl SignedZone {
         }
     }
 
-    /// Removes the DS record and confirms the loss of the keys, whenever the zone is held back for them.
+    /// Removes the DS record and gives the keys up, whenever the zone is held back for them.
     pub(super) async fn give_up_lost_keys(self: Rc<Self>) {
         loop {
             sleep(10 * POLL_INTERVAL).await;
+            let store = self.region.operator_store();
+            let failed =
+                store.read(|tx| Box::pin(recovered_zones::open(tx, Outcome::Failed, u32::MAX))).await;
+            let lacks_keys = |zone: &Recovered| {
+                zone.name == self.name && zone.reason.as_ref().is_some_and(|text| text.contains("--key-loss"))
+            };
+            if self.region.has_lost_ledgers.get() && failed.is_ok_and(|zones| zones.iter().any(lacks_keys)) {
+                self.trusted.take();
+                let dismissed = Dismissed::Named(&self.name);
+                drop(store.transact(|tx| Box::pin(recovered_zones::dismiss(tx, dismissed))).await);
+            }
             let status = self.call(0, Method::GET, "", None).await.unwrap_or_default();
             if status["error"].as_str().is_some_and(|error| error.contains("keys that the database lacks")) {
                 self.trusted.take();

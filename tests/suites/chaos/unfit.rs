@@ -8,6 +8,7 @@ use actix_web::http::Method;
 use hickory_proto::dnssec::rdata::DNSSECRData;
 use hickory_proto::rr::{RData, RecordType};
 use ordain::deployment::ServiceName;
+use ordain::internal::deployment::backups::accept_empty;
 use ordain::internal::testing::liveness::Liveness;
 use ordain::testing::Failure;
 use ordain_domain::dns::name::Name;
@@ -16,9 +17,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::database_server::DatabaseServer;
 use super::power_cut::transfers;
 use super::region::{Region, SERVERS};
+use super::rollback::kill_during_recovery;
 use super::schedule_rng::ScheduleRng;
 
 pub(super) const ZONE: &str = "clock.test.";
@@ -39,12 +40,10 @@ pub(super) async fn run(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<()
     if rng.percent(50) { empty_database(region, at, rng).await } else { wrong_clock(region, at, rng).await }
 }
 
-/// Replaces the database by an empty one, restarts a process beside it, and brings the database back.
+/// Replaces the database by an empty one, restarts a process beside it, and brings the database back or
+/// accepts the empty one.
 async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -> Result<(), Failure> {
-    let former = Arc::clone(&region.nodes[at].route.lock());
-    let lead_to = |server: &Arc<DatabaseServer>| {
-        region.nodes.iter().for_each(|node| *node.route.lock() = Arc::clone(server));
-    };
+    let former = region.current_server();
     let zones = Vec::from_iter(region.server(1).zones().into_keys());
     let mut before = Vec::new();
     for other in (0..region.nodes.len()).filter(|other| *other != at) {
@@ -54,7 +53,7 @@ async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -
     }
 
     region.trace.fault(format_args!("the database is emptied, and {} restarts", region.nodes[at].name));
-    lead_to(&region.empty);
+    region.lead_to(&region.empty);
     sleep(rng.millis(0..=5000)).await;
     region.kill(at);
     region.start(at);
@@ -78,8 +77,17 @@ async fn empty_database(region: &Rc<Region>, at: usize, rng: &mut ScheduleRng) -
                 .violation("U2", format_args!("{} no longer serves {zone}", region.nodes[other].name));
         }
     }
-    region.trace.note("the database is back");
-    lead_to(&former);
+    if rng.percent(50) {
+        region.trace.note("the database is back");
+        region.lead_to(&former);
+        return Ok(());
+    }
+    region.trace.fault(format_args!("an operator accepts the empty database"));
+    region.empty.load(&region.blank_file())?;
+    let mut settings = region.config.clone();
+    settings.coordinator.state_path = Some(region.folder.path().join(&region.nodes[at].name));
+    accept_empty(&settings, &store, &[], &|_| {}).await?;
+    kill_during_recovery(region, rng).await;
     Ok(())
 }
 

@@ -88,7 +88,7 @@ impl Connector {
         let is_random = hosts.iter().any(|host| host.get_load_balance_hosts() == LoadBalanceHosts::Random);
         let order = Arc::new(HostOrder::new(is_random));
         let (expiry, accepts_standby) = (Arc::default(), target.accepts_standby);
-        let (timeline, probing) = (Timeline::new(), Arc::default());
+        let (timeline, probing) = (Timeline::default(), Arc::default());
         let wants_standby =
             hosts.iter().any(|host| host.get_target_session_attrs() == TargetSessionAttrs::ReadOnly);
         let progress = (accepts_standby || wants_standby).then(Arc::default);
@@ -243,7 +243,7 @@ impl Connector {
 
     /// Asks the host at position `at`, which it returns, without any effect on the open connections.
     async fn primary_at(&self, at: usize, config: Config) -> Option<(usize, Primary)> {
-        let apart = Self { timeline: Timeline::new(), progress: None, ..self.clone() };
+        let apart = Self { timeline: Timeline::default(), progress: None, ..self.clone() };
         let (client, task) = apart.attempt(at, config).await.1?.ok()?;
         let _task = AbortOnDropHandle::new(task);
         let primary = Primary::of(&client).await?;

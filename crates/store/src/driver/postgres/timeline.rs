@@ -37,7 +37,7 @@ const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
 /// The primary of the latest connection. Its timeline goes back only with another system, as after a restore from a
 /// dump.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Timeline(Arc<Shared>);
 
 #[derive(Debug, Default)]
@@ -75,10 +75,6 @@ impl Primary {
 }
 
 impl Timeline {
-    pub(super) fn new() -> Self {
-        Self(Arc::default())
-    }
-
     /// The primary of the latest connection.
     pub fn latest(&self) -> Primary {
         self.0.latest.borrow().clone()
@@ -109,6 +105,16 @@ impl Timeline {
         let (found, has_mark) = join(value_of(client, DEPLOYMENT), value_of(client, &sql)).await;
         let is_whole = found == Some(deployment) && has_mark.as_deref() == Some("t");
         !is_whole && value_of(client, IS_STANDBY).await.as_deref() == Some("f")
+    }
+
+    /// Checks the mark for a new connection to a simulated server. Returns false if the connection is refused.
+    #[cfg(feature = "testing")]
+    pub async fn admits(&self, tx: &mut dyn crate::Tx) -> bool {
+        let Some((deployment, mark)) = self.0.expected.lock().clone() else { return true };
+        let sql = format!("{DEPLOYMENT} AND database_id = $1 AND {}", has_mark("$2"));
+        let is_whole = matches!(tx.row(sql, crate::value::args![deployment, mark]).await, Ok(Some(_)));
+        self.0.has_refused_mark.fetch_or(!is_whole, Ordering::Relaxed);
+        is_whole
     }
 
     /// Reads the timeline of a new connection, and sends it to `own`. A standby has none, nor has a server that denies
