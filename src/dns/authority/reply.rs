@@ -97,7 +97,10 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         let mut aliases = [0; MAX_ALIASES];
         for at in 0..MAX_ALIASES {
             let (found, labels) = find(zone, &name);
-            if at == 0 && !matches!(found, Found::Cut(_)) && self.is_missing(search, &name) {
+            // A referral to an unavailable child would lead back to this server. Only its DS set is the parent's.
+            let is_ds_of_cut =
+                matches!(found, Found::Cut(_)) && wanted == kind::DS && labels == name.labels();
+            if at == 0 && !is_ds_of_cut && self.is_missing(search, &name) {
                 return Ok(self.fail(causes::NO_ZONE_DATA));
             }
             if at == 0 && wanted == kind::DS && self.is_undelegated_child(search, found) {
@@ -110,7 +113,7 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
             let (node, is_wildcard) = match found {
                 Found::Here(node) => (node, false),
                 Found::Wildcard(node) => (node, true),
-                Found::Cut(node) if wanted == kind::DS && labels == name.labels() => (node, false),
+                Found::Cut(node) if is_ds_of_cut => (node, false),
                 Found::Cut(node) => {
                     if at == 0 {
                         self.writer.unauthoritative();

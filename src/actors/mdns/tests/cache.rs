@@ -64,6 +64,32 @@ async fn answers_are_right_before_anything_is_loaded() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn parent_gives_no_referral_to_an_unavailable_child() {
+    let fx = Fixture::new().await;
+    let parent = fx.create("example.org.", 1).await;
+    fx.create("kid.example.org.", 1).await;
+    fx.run("UPDATE zones SET kind = 'SECONDARY' WHERE name = 'kid.example.org.'").await;
+    for child in ["kid.example.org.", "other.example.org."] {
+        fx.change(parent, child, Some("ns.example.org.")).await;
+    }
+    fx.publish(parent).await;
+    fx.run("UPDATE recordsets SET kind = 'NS' WHERE kind = 'A' AND name NOT LIKE 'w0.%'").await;
+    let mdns = fx.mdns(true);
+    mdns.load().await.unwrap();
+    for (name, qtype, code, authority) in [
+        ("w0.kid.example.org.", HickoryType::A, ResponseCode::ServFail, None),
+        ("kid.example.org.", HickoryType::NS, ResponseCode::ServFail, None),
+        ("w0.kid.example.org.", HickoryType::DS, ResponseCode::ServFail, None),
+        ("kid.example.org.", HickoryType::DS, ResponseCode::NoError, Some(HickoryType::SOA)),
+        ("w0.other.example.org.", HickoryType::A, ResponseCode::NoError, Some(HickoryType::NS)),
+    ] {
+        let answer = send_query(&mdns, name, qtype, TransportProtocol::Udp).await.remove(0);
+        let first = answer.authorities.first().map(hickory_proto::rr::Record::record_type);
+        assert_eq!((answer.metadata.response_code, first), (code, authority), "{name} {qtype}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn start_reads_one_page_and_passes_load_the_rest() {
     let fx = Fixture::new().await;
     for n in 0..1100 {
