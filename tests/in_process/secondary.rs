@@ -318,17 +318,17 @@ fn unreachable_masters_are_retried_until_zone_expires() {
         world.zone_becomes(&id, "ERROR").await?;
         assert_eq!(show(&world, &id).await["action"], "NONE");
         assert!(refresh(&world, &id).await.expired);
-        let refused = async || {
-            Ok(world.dig(ORIGIN, RecordType::SOA).await?.metadata.response_code == ResponseCode::Refused)
+        let fails = async || {
+            Ok(world.dig(ORIGIN, RecordType::SOA).await?.metadata.response_code == ResponseCode::ServFail)
         };
-        world.until("the zone to be withdrawn", refused).await?;
+        world.until("the zone to be withdrawn", fails).await?;
         // A NOTIFY triggers an immediate refresh, and confirming the same serial revives the expired zone.
         master.behave(ServerBehaviour::Normal);
         let begun = tokio::time::Instant::now();
         assert_eq!(world.notify(ORIGIN, MASTER.parse()?, Some(6)).await?, ResponseCode::NoError);
         world.zone_becomes(&id, "ACTIVE").await?;
         assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
-        let answers = async || Ok(!world.resolve("www.example.org.", RecordType::A).await?.is_empty());
+        let answers = async || Ok(!world.dig("www.example.org.", RecordType::A).await?.answers.is_empty());
         world.until("the zone to be served", answers).await?;
         assert_eq!((show(&world, &id).await["serial"].clone(), master.transfers()), (json!(6), 2));
         Ok(())
@@ -372,7 +372,7 @@ fn expired_zone_recovers_from_new_master() {
         let path = format!("/v2/zones/{id}");
         world.api().patch(&path, json!({"masters": [OTHER]})).await.is(202);
         world.zone_becomes(&id, "ACTIVE").await?;
-        let answers = async || Ok(!world.resolve("www.example.org.", RecordType::A).await?.is_empty());
+        let answers = async || Ok(!world.dig("www.example.org.", RecordType::A).await?.answers.is_empty());
         world.until("the zone to be served", answers).await
     });
 }

@@ -291,6 +291,9 @@ impl Follower {
                 zone_table.list(entry.id, entry.pool_id, &entry.name);
             }
             zone_table.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
+            if entry.expired {
+                zone_table.missing().mark_expired(entry.id);
+            }
             match zone_table.version(entry.id).map(|zone| (zone.pool_id, zone.serial, zone.generation)) {
                 Some(loaded)
                     if !entry.withdrawn

@@ -352,7 +352,12 @@ impl Authority {
             return Err(refused(causes::PROHIBITED));
         }
         let (name, labels) = (&question.name, question.name.labels());
-        let zone = search.enclosing(name, labels)?.ok_or(refused(causes::NO_ZONE))?;
+        let Some(zone) = search.enclosing(name, labels)? else {
+            return Err(match search.is_in_expired_zone(name) {
+                true => Failure::Code(Rcode::ServFail, Some(causes::NO_ZONE_DATA)),
+                false => refused(causes::NO_ZONE),
+            });
+        };
         if question.kind == kind::DS && zone.view().origin_labels() == labels && labels > 0 {
             // The parent zone answers for the DS set (RFC 4035, section 3.1.4.1). If the closest hosted zone above
             // delegates a name in between, the real parent is not hosted here, and the child answers.

@@ -26,6 +26,12 @@ pub(super) struct Search<'s> {
 }
 
 impl Search<'_> {
+    /// True if an expired zone that the request may see encloses `name`.
+    pub(super) fn is_in_expired_zone(self, name: &QName) -> bool {
+        let is_seen = |zone, pool| self.zone_table.filter().rank(self.scope, zone, pool).is_some();
+        self.zone_table.missing().any_expired(name, is_seen)
+    }
+
     /// The closest zone that encloses the last `labels` labels of `name`.
     pub(super) fn enclosing(self, name: &QName, labels: usize) -> Result<Option<Arc<Cached>>, Need> {
         if !self.zone_table.is_listed() && !self.listed.iter().any(|listed| listed.key() == name.key()) {

@@ -1,6 +1,8 @@
 //! Secondary zones that cannot be served because they were never transferred or have expired.
 //!
 //! A parent zone must not deny their names (RFC 1034, section 4.3.2), because resolvers would cache the NXDOMAIN.
+//! Without a parent, an expired zone gets SERVFAIL too. One that was never transferred is refused, which tells a pool's
+//! worker that the server lacks it.
 //!
 //! Invariant: a lookup takes no lock while the set is empty.
 
@@ -26,6 +28,8 @@ struct Names {
     by_id: HashMap<ZoneId, Box<[u8]>>,
     /// Several pools may have a zone of the same name.
     by_name: HashMap<Box<[u8]>, Vec<(ZoneId, PoolId)>>,
+    /// Those of the zones that have expired.
+    expired: HashSet<ZoneId>,
 }
 
 impl Missing {
@@ -35,6 +39,7 @@ impl Missing {
             return;
         }
         let mut names = self.names.write();
+        let has_expired = names.expired.contains(&id);
         names.forget(id);
         if is_missing {
             let mut wire = Vec::new();
@@ -42,9 +47,27 @@ impl Missing {
             if let Some(name) = QName::read(&wire) {
                 names.by_name.entry(name.key().into()).or_default().push((id, pool));
                 names.by_id.insert(id, name.key().into());
+                names.expired.extend(has_expired.then_some(id));
             }
         }
         self.any.store(!names.by_id.is_empty(), Ordering::Release);
+    }
+
+    /// Records that an unavailable zone has expired. That lasts until the zone is available or gone.
+    pub(crate) fn mark_expired(&self, id: ZoneId) {
+        let mut names = self.names.write();
+        if names.by_id.contains_key(&id) {
+            names.expired.insert(id);
+        }
+    }
+
+    /// True if an expired zone that `counts` accepts encloses `name`.
+    pub(super) fn any_expired(&self, name: &QName, counts: impl Fn(ZoneId, PoolId) -> bool) -> bool {
+        self.any.load(Ordering::Acquire) && {
+            let names = self.names.read();
+            let enclosing = (0..=name.labels()).filter_map(|labels| names.by_name.get(name.last(labels)));
+            enclosing.flatten().any(|(zone, pool)| names.expired.contains(zone) && counts(*zone, *pool))
+        }
     }
 
     pub(crate) fn remove(&self, id: ZoneId) {
@@ -86,6 +109,7 @@ impl Missing {
 impl Names {
     fn forget(&mut self, id: ZoneId) {
         let Some(name) = self.by_id.remove(&id) else { return };
+        self.expired.remove(&id);
         if let Some(zones) = self.by_name.get_mut(&name) {
             zones.retain(|(zone, _)| *zone != id);
             if zones.is_empty() {
@@ -125,7 +149,13 @@ mod tests {
         }
         let of_pool = || missing.any_between(2, &qname("kid.example.org."), |_, its_pool| its_pool == pool);
         assert!(of_pool());
+        let has_expired = || missing.any_expired(&qname("a.kid.example.org."), |_, _| true);
+        assert!(!has_expired());
+        missing.mark_expired(one);
+        missing.set(one, pool, &name, true);
+        assert!(has_expired() && !missing.any_expired(&qname("example.org."), |_, _| true));
         missing.set(one, pool, &name, false);
+        assert!(!has_expired());
         assert!(is_between(2, "kid.example.org.") && !of_pool());
         missing.retain(&HashSet::new());
         assert!(!is_between(2, "kid.example.org."));

@@ -124,6 +124,9 @@ impl LocalCopy {
     fn withhold(&self, entry: &Entry) {
         let zone_table = self.loader.zone_table();
         zone_table.missing().set(entry.id, entry.pool_id, &entry.name, true);
+        if self.time_left(entry.id) == Some(Duration::ZERO) {
+            zone_table.missing().mark_expired(entry.id);
+        }
         zone_table.remove(entry.id);
         self.used.lock().insert(entry.id);
     }

@@ -120,6 +120,8 @@ pub struct Published {
     pub withdrawn: bool,
     /// The zone is withheld only until the next transfer from its masters, or until it is signed.
     pub missing: bool,
+    /// The zone is a secondary one that has expired.
+    pub expired: bool,
     /// The feed position, to use as the cursor for the next read.
     pub position: i64,
 }
@@ -138,7 +140,9 @@ pub async fn feed_page(
     tx.expect_one();
     let sql = format!(
         "SELECT id, name, pool_id, serial, published_generation, (deleted <> '0' OR {WITHHELD}) AS withdrawn, \
-         (deleted = '0' AND action <> 'DELETE' AND {WITHHELD}) AS missing, feed_at \
+         (deleted = '0' AND action <> 'DELETE' AND {WITHHELD}) AS missing, feed_at, \
+         (kind = 'SECONDARY' AND EXISTS (SELECT 1 FROM zone_refreshes f WHERE f.zone_id = zones.id AND f.expired)) \
+         AS expired \
          FROM zones WHERE feed_at >= $1 AND (feed_at > $1 OR id > $2) AND (deleted = '0' OR deleted_at IS NOT NULL) \
          ORDER BY feed_at, id LIMIT $3"
     );
@@ -150,6 +154,7 @@ pub async fn feed_page(
             serial: Serial::new(row.number("serial")?),
             withdrawn: row.bool("withdrawn")?,
             missing: row.bool("missing")?,
+            expired: row.bool("expired")?,
             position: row.int("feed_at")?,
         };
         Ok((entry, row.generation("published_generation")?))
