@@ -68,7 +68,8 @@ pub trait Exchange: Send + Sync + fmt::Debug {
     /// Sends a request to `server` and waits for a valid response.
     async fn exchange(&self, server: &HostPort, request: &DnsRequest) -> Result<Message, ExchangeError>;
 
-    /// Names the addresses on which this process serves zones. Secondaries expect NOTIFY from one of those.
+    /// Names the addresses on which this process serves zones. Secondaries expect NOTIFY from one of those, and
+    /// masters a transfer.
     #[doc(hidden)]
     fn set_notify_sources(&self, _addresses: Vec<IpAddr>) {}
 

@@ -25,7 +25,7 @@ use ordain_domain::dns::name::Name;
 use ordain_runtime::sync::bounded::Bounded;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpSocket, UdpSocket};
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -38,7 +38,7 @@ const MAX_SOCKETS: usize = 1024;
 const MAX_SOCKETS_IF_SILENT: usize = 8;
 /// The most server and opcode pairs that are tracked.
 const MAX_SERVERS: usize = 4096;
-/// The source addresses that one NOTIFY tries, besides the system's choice.
+/// The source addresses that one NOTIFY or transfer tries, besides the system's choice.
 const MAX_SOURCES: usize = 3;
 /// No larger UDP payload size is ever advertised.
 const MAX_DATAGRAM: usize = 4096;
@@ -133,11 +133,12 @@ impl Transfers for SocketExchange {
         signed_by: Option<&SignedBy>,
     ) -> Result<Arrived, TransferError> {
         let request = Fetch { master, zone, limits, signed_by, known: None, incremental: false, tls: None };
-        fetch(request).await?.into_zone()
+        self.fetch(request).await?.into_zone()
     }
 
     async fn fetch(&self, request: Fetch<'_>) -> Result<Fetched, TransferError> {
-        fetch(request).await
+        let sources = self.notify_sources.lock().clone();
+        fetch(request, &sources).await
     }
 }
 
@@ -202,7 +203,7 @@ async fn ask_any(
 
 /// The addresses to send from, until the server accepts one. `None` is the system's choice, which comes last unless it
 /// is one of `sources`: the server may allow only that address, or have no route back to the others.
-async fn in_order(server: SocketAddr, sources: &[IpAddr]) -> Vec<Option<IpAddr>> {
+pub(super) async fn in_order(server: SocketAddr, sources: &[IpAddr]) -> Vec<Option<IpAddr>> {
     let can_reach = |ip: &&IpAddr| {
         !ip.is_unspecified()
             && ip.is_ipv4() == server.is_ipv4()
@@ -231,6 +232,16 @@ async fn udp_socket(server: SocketAddr, source: Option<IpAddr>) -> io::Result<Ud
         })?;
     socket.connect(server).await?;
     Ok(socket)
+}
+
+pub(super) async fn connect_from(server: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
+    let socket = if server.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if let Some(source) = source {
+        socket.bind((source, 0).into())?;
+    }
+    let stream = socket.connect(server).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
 
 async fn ask_at(
@@ -283,12 +294,7 @@ async fn over_tcp(
     question: &[u8],
     answers: Option<Answers>,
 ) -> Result<Message, ExchangeError> {
-    let socket = if server.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    if let Some(source) = source {
-        socket.bind((source, 0).into())?;
-    }
-    let mut stream = socket.connect(server).await?;
-    stream.set_nodelay(true)?;
+    let mut stream = connect_from(server, source).await?;
     let length = u16::try_from(question.len())
         .map_err(|_| ExchangeError::Encode { reason: "the message exceeds 65535 octets".to_owned() })?;
     let mut framed = length.to_be_bytes().to_vec();

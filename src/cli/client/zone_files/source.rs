@@ -88,7 +88,7 @@ impl Source {
         };
         let arrived = SocketExchange::default().transfer(server, &zone, &limits, key.as_ref()).await.map_err(|error| {
             let hint = match error {
-                TransferError::Refused { .. } => {
+                TransferError::RefusedFrom { .. } => {
                     "; it must have this zone, and allow the transfer to this machine or to the key of --tsig-key"
                 }
                 _ => "",

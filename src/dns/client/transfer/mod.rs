@@ -64,6 +64,9 @@ pub enum TransferError {
     /// The master returned an error code.
     #[error("the master answered {code}")]
     Refused { code: ResponseCode },
+    /// Like [`Self::Refused`], with the local addresses that were tried, one of which the master must allow.
+    #[error("the master answered {code} to a transfer from {sources}")]
+    RefusedFrom { code: ResponseCode, sources: String },
     #[error("malformed message: {reason}")]
     Malformed { reason: &'static str },
     /// A message is not part of this transfer.

@@ -4,7 +4,7 @@
 //! covered by a signature.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use hickory_proto::op::ResponseCode;
 use ordain_domain::dns::name::Name;
@@ -18,6 +18,7 @@ use tokio_util::either::Either;
 use super::message::Incoming;
 use super::response::{Fetched, Response};
 use super::{Fetch, TransferError, TransferLimits};
+use crate::dns::client::socket::{connect_from, in_order};
 use crate::dns::tsig::{AnswerError, SignedBy};
 
 /// The size of the TCP length prefix.
@@ -32,15 +33,18 @@ const OPCODE: u16 = 0x7800;
 const TC: u16 = 0x0200;
 const RCODE: u16 = 0x000f;
 
-/// Transfers a zone, trying each of the master's addresses in turn.
-pub(in crate::dns::client) async fn fetch(request: Fetch<'_>) -> Result<Fetched, TransferError> {
+/// Transfers a zone, trying each of the master's addresses in turn. `sources` are the name server's own addresses.
+pub(in crate::dns::client) async fn fetch(
+    request: Fetch<'_>,
+    sources: &[IpAddr],
+) -> Result<Fetched, TransferError> {
     let Fetch { master, limits, .. } = request;
     let deadline = Instant::now() + limits.total;
     let found = tokio::net::lookup_host((master.host.as_str(), master.port));
     let addresses: Vec<SocketAddr> = within(limits, deadline, found).await??.collect();
     let mut outcome = Err(TransferError::NoAddress { host: master.host.clone() });
     for address in addresses {
-        outcome = fetch_at(address, request, deadline).await;
+        outcome = fetch_from_any(address, sources, request, deadline).await;
         if outcome.is_ok() {
             break;
         }
@@ -48,16 +52,56 @@ pub(in crate::dns::client) async fn fetch(request: Fetch<'_>) -> Result<Fetched,
     outcome
 }
 
-/// Repeats a failed IXFR as AXFR on a new connection, unless the master was sending the whole zone already.
+/// Connects from the addresses that a NOTIFY would leave from, until the master accepts one.
+async fn fetch_from_any(
+    address: SocketAddr,
+    sources: &[IpAddr],
+    request: Fetch<'_>,
+    deadline: Instant,
+) -> Result<Fetched, TransferError> {
+    let mut refused = Vec::new();
+    let mut failure = None;
+    for source in in_order(address, sources).await {
+        let mut used = None;
+        match fetch_at(address, source, &mut used, request, deadline).await {
+            Err(TransferError::Refused { code }) => {
+                refused.extend(used.map(|ip| ip.to_string()));
+                failure = Some(TransferError::RefusedFrom { code, sources: refused.join(" and ") });
+            }
+            // A firewall or a missing route may stop only this source. A master that the system's own choice does not
+            // reach is down, and further timeouts would only delay the next master.
+            Err(error) if may_depend_on_source(&error) && (source.is_some() || !refused.is_empty()) => {
+                failure = failure.filter(|_| !refused.is_empty()).or(Some(error));
+            }
+            outcome => return outcome,
+        }
+    }
+    Err(failure.unwrap_or_else(|| TransferError::NoAddress { host: request.master.host.clone() }))
+}
+
+const fn may_depend_on_source(error: &TransferError) -> bool {
+    matches!(
+        error,
+        TransferError::Io { .. }
+            | TransferError::TimedOut { .. }
+            | TransferError::CutShort { records: 0 }
+            | TransferError::BadSignature { .. }
+    )
+}
+
+/// Repeats a failed IXFR as AXFR on a new connection, unless the master was sending the whole zone already. Sets `used`
+/// to the connection's local address.
 async fn fetch_at(
     address: SocketAddr,
+    source: Option<IpAddr>,
+    used: &mut Option<IpAddr>,
     request: Fetch<'_>,
     deadline: Instant,
 ) -> Result<Fetched, TransferError> {
     let Fetch { zone, limits, signed_by, known, mut incremental, .. } = request;
     loop {
         let mut response = Response::new(zone, known, incremental, limits);
-        let stream = within(limits, deadline, connect(address, request)).await??;
+        let stream = within(limits, deadline, connect(address, source, used, request)).await??;
         match read_response(stream, &mut response, rand::random(), limits, deadline, signed_by).await {
             Ok(()) => return response.finish(),
             Err(error) if response.since.is_none() || response.is_whole_zone() => return Err(error),
@@ -69,10 +113,12 @@ async fn fetch_at(
 
 async fn connect(
     address: SocketAddr,
+    source: Option<IpAddr>,
+    used: &mut Option<IpAddr>,
     request: Fetch<'_>,
 ) -> io::Result<Either<TcpStream, TlsStream<TcpStream>>> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
+    let stream = connect_from(address, source).await?;
+    *used = Some(stream.local_addr()?.ip());
     match request.tls {
         Some((client, host)) => client.connect(host, stream).await.map(Either::Right),
         None => Ok(Either::Left(stream)),

@@ -358,6 +358,54 @@ async fn master_without_ixfr_is_asked_for_axfr() {
     let (zone, known) = (&origin(), Some(Serial::new(4)));
     let request =
         Fetch { master, zone, limits: &LIMITS, signed_by: None, known, incremental: true, tls: None };
-    let (fetched, ()) = tokio::join!(fetch(request), serve);
+    let (fetched, ()) = tokio::join!(fetch(request, &[]), serve);
     assert!(matches!(fetched, Ok(Fetched::Zone(zone)) if zone.soa.serial == Serial::new(5)));
+}
+
+#[tokio::test]
+async fn transfer_leaves_from_the_name_servers_address_and_a_refusal_names_it() {
+    const OWN: &str = "127.0.0.7";
+    const SYSTEM: &str = "127.0.0.1";
+    let (accepts, refuses, closes) = (Some(ResponseCode::NoError), Some(ResponseCode::Refused), None);
+    let refusal =
+        |sources: &str| Err(format!("the master answered Query Refused to a transfer from {sources}"));
+    for (sources, connections, expected) in [
+        (vec![OWN], vec![(OWN, accepts)], Ok(())),
+        (vec![OWN], vec![(OWN, refuses), (SYSTEM, accepts)], Ok(())),
+        (vec![OWN], vec![(OWN, closes), (SYSTEM, accepts)], Ok(())),
+        (vec![OWN], vec![(OWN, refuses), (SYSTEM, refuses)], refusal("127.0.0.7 and 127.0.0.1")),
+        (vec![OWN], vec![(OWN, refuses), (SYSTEM, closes)], refusal(OWN)),
+        (vec!["0.0.0.0", "::1"], vec![(SYSTEM, refuses)], refusal(SYSTEM)),
+    ] {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let master = &HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
+        let serve = async {
+            for (source, code) in &connections {
+                let (mut stream, peer) = listener.accept().await.unwrap();
+                assert_eq!(peer.ip().to_string(), *source);
+                let mut request = vec![0; usize::from(stream.read_u16().await.unwrap())];
+                stream.read_exact(&mut request).await.unwrap();
+                let Some(code) = code else { continue };
+                let mut response = answer(records(&[SOA, NS, SOA]));
+                response.metadata.id = Message::from_vec(&request).unwrap().metadata.id;
+                response.metadata.response_code = *code;
+                stream.write_all(&framed(&[response.to_vec().unwrap()])).await.unwrap();
+            }
+        };
+        let zone = &origin();
+        let request = Fetch {
+            master,
+            zone,
+            limits: &LIMITS,
+            signed_by: None,
+            known: None,
+            incremental: false,
+            tls: None,
+        };
+        let sources = Vec::from_iter(sources.iter().map(|ip| ip.parse().unwrap()));
+        let (fetched, served) =
+            tokio::join!(fetch(request, &sources), tokio::time::timeout(LIMITS.wait, serve));
+        served.unwrap();
+        assert_eq!(fetched.map(drop).map_err(|error| error.to_string()), expected, "{connections:?}");
+    }
 }
