@@ -11,7 +11,6 @@ use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::service::instances::status::Health;
 use ordain_domain::service::instances::verdict;
 use ordain_domain::service::instances::verdict::HostService;
-use ordain_domain::service::problems::alarm::MIN_VALIDITY;
 use ordain_domain::service::problems::causes;
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
@@ -165,7 +164,7 @@ impl LocalHealth {
             stored.extend(own.filter(|own| own.check == Check::Dns || !is_listed));
         }
         if let Some(dns) = self.dns.filter(|_| stored.iter().any(|one| one.check == Check::Database)) {
-            stored.extend(own_host::expiry_finding(host, dns, Clock::system().now().plus(MIN_VALIDITY)));
+            stored.extend(own_host::expiry_finding(host, dns, Clock::system().now()));
         }
         if stored.iter().all(|one| one.check != Check::LocalCopy) {
             stored.extend(self.dns.and_then(|dns| own_host::damage_finding(host, dns)));

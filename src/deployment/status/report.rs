@@ -7,7 +7,8 @@ use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::service::instances::status::Health;
 use ordain_domain::service::instances::verdict::HostService;
 use ordain_domain::service::problems::alarm::LastBackup;
-use ordain_domain::service::problems::check::{Check, Level};
+use ordain_domain::service::problems::causes;
+use ordain_domain::service::problems::check::Level;
 use ordain_domain::service::problems::finding::{Finding, ShownFinding};
 use ordain_domain::service::problems::own_host::DnsState;
 use serde::{Deserialize, Serialize};
@@ -93,12 +94,11 @@ impl Status {
         self.status as u8
     }
 
-    /// The status is unknown if the gravest problem is a database that cannot be read.
+    /// `details` is `None` if the database was not read.
     pub(super) fn of(findings: Vec<Finding>, details: Option<Details>) -> Self {
-        let is_unknown =
-            details.is_none() && findings.first().is_some_and(|one| one.check == Check::Database);
+        let level = details.is_none().then(|| causes::level_without_database(&findings));
         let known = Self::new(findings.into_iter().map(ShownFinding::from).collect(), details);
-        Self { status: if is_unknown { Level::Unknown } else { known.status }, ..known }
+        Self { status: level.unwrap_or(known.status), ..known }
     }
 
     pub(super) fn new(findings: Vec<ShownFinding>, details: Option<Details>) -> Self {

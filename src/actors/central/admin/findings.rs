@@ -129,7 +129,8 @@ async fn dnssec(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<Finding>, StoreEr
             (Some(signed), _) if signed.expires_at < soon => (
                 String::from("expiry"),
                 format!(
-                    "signatures are not renewed, such as those of {zone}, which are valid until {}{}",
+                    "signatures are not renewed, such as those of {zone}, which {} {}{}",
+                    if signed.expires_at <= now { "have expired at" } else { "are valid until" },
                     signed.expires_at.to_text(),
                     state.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default()
                 ),

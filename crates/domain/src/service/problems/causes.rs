@@ -7,7 +7,7 @@ use crate::service::guards::open_apis;
 use crate::service::instances::conditions::{
     AUTHENTICATION, BROKER, CLOCK, DATABASE, DEPLOYMENT, DNS, MEMBERSHIP, SECRETS,
 };
-use crate::service::problems::check::Check;
+use crate::service::problems::check::{Check, Level};
 use crate::service::problems::fault_kinds;
 use crate::service::problems::finding::Finding;
 use crate::service::problems::replication::{Protection, Replication};
@@ -47,6 +47,16 @@ pub(crate) fn condition_finding(process: &str, host: &str, condition: &str, reas
 /// The finding for a database from which the problems could not be read.
 pub fn unreadable_database(problem: String) -> Finding {
     Finding::new(Check::Database, problem, DATABASE_FIX)
+}
+
+/// The level of these problems if the database was not read. It is unknown if the database is the only critical one.
+pub fn level_without_database(found: &[Finding]) -> Level {
+    let others = found.iter().filter(|one| one.check != Check::Database).map(|one| one.check.level()).max();
+    match others {
+        Some(Level::Critical) => Level::Critical,
+        _ if found.iter().any(|one| one.check == Check::Database) => Level::Unknown,
+        _ => others.unwrap_or(Level::Ok),
+    }
 }
 
 /// The finding for a database whose commits wait for a standby. The heartbeats cease then, too.
@@ -176,6 +186,21 @@ mod tests {
             let stored = [Finding::new(Service, "", "")].into_iter().chain(missing_standby(&replication));
             let found = combine(Some(stored.collect()), "a", &Vec::<(&str, String)>::new());
             assert_eq!(Vec::from_iter(found.iter().map(|one| one.check)), [expected], "{names}");
+        }
+    }
+
+    #[test]
+    fn critical_problem_outranks_an_unreadable_database() {
+        for (checks, expected) in [
+            (vec![Database], Level::Unknown),
+            (vec![Database, Check::LocalCopy], Level::Unknown),
+            (vec![Database, Check::Signatures], Level::Critical),
+            (vec![Check::Dns, Database], Level::Critical),
+            (vec![Database, Broker], Level::Critical),
+            (vec![Backup], Level::Warning),
+        ] {
+            let found = Vec::from_iter(checks.iter().map(|check| Finding::new(*check, "", "")));
+            assert_eq!(level_without_database(&found), expected, "{checks:?}");
         }
     }
 

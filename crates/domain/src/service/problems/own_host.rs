@@ -9,6 +9,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::service::problems::alarm::MIN_VALIDITY;
 use crate::service::problems::check::Check;
 use crate::service::problems::finding::Finding;
 use crate::service::problems::local_copy;
@@ -69,9 +70,14 @@ impl fmt::Display for DnsState {
     }
 }
 
-/// The problem of a host without its database, whose signatures expire before `soon`.
-pub fn expiry_finding(host: &str, dns: DnsState, soon: Timestamp) -> Option<Finding> {
-    let at = dns.first_signature_expiry().filter(|at| *at < soon)?;
+/// The problem of a host without its database, whose signatures have expired or soon will.
+pub fn expiry_finding(host: &str, dns: DnsState, now: Timestamp) -> Option<Finding> {
+    let at = dns.first_signature_expiry().filter(|at| *at < now.plus(MIN_VALIDITY))?;
+    if at <= now {
+        let problem = format!("signatures on {host} have expired, the first at {}", at.to_text());
+        let fix = "bring the database back, and Ordain renews them; until then resolvers reject those zones";
+        return Some(Finding::new(Check::Signatures, problem, fix));
+    }
     let problem =
         format!("nothing renews the signatures on {host}, and the first is valid until {}", at.to_text());
     Some(Finding::new(
@@ -140,10 +146,16 @@ mod tests {
 
     #[test]
     fn signatures_that_expire_soon_are_a_problem() {
-        for (first_signature_expiry, is_problem) in [(None, false), (Some(99), true), (Some(100), false)] {
+        for (first_signature_expiry, expected) in [
+            (None, None),
+            (Some(100), Some("signatures on a have expired")),
+            (Some(432_099), Some("nothing renews the signatures on a")),
+            (Some(432_100), None),
+        ] {
             let local_copy = Some(CopyState { age_seconds: 0, first_signature_expiry, is_damaged: false });
             let dns = DnsState { local_copy, ..DnsState::answering(true) };
-            assert_eq!(expiry_finding("a", dns, Timestamp::from_micros(100_000_000)).is_some(), is_problem);
+            let found = expiry_finding("a", dns, Timestamp::from_micros(100_000_000));
+            assert_eq!(found.as_ref().and_then(|found| found.problem.split(',').next()), expected);
         }
     }
 
