@@ -58,7 +58,7 @@ TABLE: list[Row] = [
     Broken("token-expiring", Pair, pair.token_expiring, "tokens", WARNING, "expiring", "expire soon", is_single=True),
     Broken("secrets-key", Pair, pair.secrets_key, "waiting", CRITICAL, "secret", instead={"doctor": "secrets"}),
     Broken("disk-nearly-full", Pair, pair.disk_nearly_full, "disk", WARNING, "/var/lib/ordain"),
-    Broken("disk-full", Pair, pair.disk_full, "database", CRITICAL, "database|disk", "full", also=("disk",)),
+    Broken("disk-full", Pair, pair.disk_full, "database", CRITICAL, "database|disk", "full", also=("disk", "local copy")),
     Broken("copy-beside-original", Pair, pair.copy_beside_original, "waiting", CRITICAL, "copy"),
     Broken("backup-overdue", Pair, pair.backup_overdue, "backup", WARNING, "max_age"),
     Harmless("pool-reload", Pair, pair.reload_pool),

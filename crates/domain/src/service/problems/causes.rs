@@ -150,15 +150,13 @@ pub fn combine(
 /// True if problems of the check `effect` are to be expected while there is one of `cause`.
 const fn explains(cause: Check, effect: Check) -> bool {
     use Check::{
-        Broker, Database, Disk, Dns, Health, Host, Instance, LocalCopy, Overdue, Propagation, Service, Task,
-        Waiting,
+        Broker, Database, Dns, Health, Host, Instance, Overdue, Propagation, Service, Task, Waiting,
     };
     matches!(
         (cause, effect),
         (Waiting | Database | Broker, Service | Host | Instance | Health | Task | Propagation | Overdue)
             | (Service, Task | Propagation | Overdue)
             | (Waiting, Dns)
-            | (Disk, LocalCopy)
     )
 }
 
@@ -221,7 +219,8 @@ mod tests {
             (None, vec!["central"], vec![Health]),
             (Some(vec![Database]), vec![DATABASE, DNS], vec![Check::Dns, Database]),
             (Some(vec![Check::Host, Instance]), vec![MEMBERSHIP], vec![Waiting]),
-            (Some(vec![Check::LocalCopy, Check::Disk]), vec![], vec![Check::Disk]),
+            // A disk that is nearly full harms nothing yet, so it does not say that the copy is frozen.
+            (Some(vec![Check::LocalCopy, Check::Disk]), vec![], vec![Check::Disk, Check::LocalCopy]),
             (Some(vec![Check::Dns]), vec![DEPLOYMENT], vec![Waiting]),
         ] {
             let findings =
