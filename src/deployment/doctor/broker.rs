@@ -38,6 +38,19 @@ pub(in crate::deployment) async fn login_findings(settings: &Settings) -> Vec<Fi
     Report::from_iter(probes.into_iter().filter_map(Result::err)).into_findings()
 }
 
+/// The problem of a transport of which no broker accepts the login.
+pub(in crate::deployment) async fn outage_finding(settings: &Settings) -> Option<Finding> {
+    let config = &settings.transport.amqp;
+    let logins = config.urls.iter().map(async |url| {
+        let inspector = Inspector::connect(config, url).await.map_err(|error| refused(URLS, url, &error))?;
+        drop(limited(inspector.close()).await);
+        Ok::<_, Report>(())
+    });
+    let refusals: Option<Vec<Report>> = join_all(logins).await.into_iter().map(Result::err).collect();
+    let found = Report::from_iter(refusals?).into_findings().into_iter().next()?;
+    Some(Finding { problem: format!("no broker can be used: {}", found.problem), ..found })
+}
+
 async fn check_transport(
     settings: &Settings,
     services: &[ServiceName],

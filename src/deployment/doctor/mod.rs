@@ -42,7 +42,7 @@ use futures::future::LocalBoxFuture;
 use ordain_config::Settings;
 use ordain_store::Store;
 
-pub(super) use self::broker::login_findings as broker_login_findings;
+pub(super) use self::broker::{login_findings as broker_login_findings, outage_finding as broker_outage};
 pub(super) use self::certificates::findings as certificate_findings;
 pub use self::configuration::warnings;
 pub use self::file_access::{UnreadableFiles, check_file_access};

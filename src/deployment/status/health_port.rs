@@ -44,6 +44,8 @@ pub(in crate::deployment) struct Listed {
     pub(super) services: Vec<HostService>,
     /// The addresses of the pools' built-in name servers, on any host.
     pub(super) name_servers: Vec<HostPort>,
+    /// Heartbeats pass a broker, and no central is UP to store them. So silence says nothing about this host.
+    pub(super) lacks_central: bool,
 }
 
 #[derive(Deserialize)]
@@ -99,7 +101,9 @@ impl LocalHealth {
         listed: Listed,
         settings: &Settings,
     ) -> Self {
-        let has_ended = |one: &&HostService| one.is(Health::Stopped) || one.is(Health::Down);
+        let trusts_silence = asked.is_some() || !listed.lacks_central;
+        let has_ended =
+            |one: &&HostService| one.is(Health::Stopped) || (one.is(Health::Down) && trusts_silence);
         let ended = Vec::from_iter(listed.services.iter().filter(has_ended));
         let have_all_ended = !ended.is_empty() && ended.len() == listed.services.len();
         let unasked = if have_all_ended && !settings.is_single_process() {
@@ -210,4 +214,34 @@ async fn get_health(at: SocketAddr) -> anyhow::Result<Reply> {
     };
     let response = HttpClient::new(None, TIMEOUT)?.send(request).await?;
     Ok(serde_json::from_slice(&response.body)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use ordain_domain::service::instances::capabilities::Capabilities;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn silence_shows_a_stop_only_while_a_central_stores_heartbeats() {
+        let mut settings = Settings::default();
+        settings.transport.kind = TransportKind::Amqp;
+        for (health, lacks_central, expected) in [
+            (Health::Down, false, ProcessState::Stopped),
+            (Health::Down, true, ProcessState::Running),
+            (Health::Stopped, true, ProcessState::Stopped),
+        ] {
+            let services = vec![HostService {
+                service: String::from("worker"),
+                host: String::from("a"),
+                status: health.as_str(),
+                is_missing: true,
+                is_new: false,
+                capabilities: Capabilities::default(),
+            }];
+            let listed = Listed { services, lacks_central, ..Listed::default() };
+            let local = LocalHealth::conclude(None, listed, &settings).await;
+            assert_eq!(local.process, expected, "{health:?} {lacks_central}");
+        }
+    }
 }

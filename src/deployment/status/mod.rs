@@ -1,4 +1,5 @@
 //! `ordain status`: reads the state of a deployment from its database, and from the health port on this host.
+//! Without that port, it tries the broker itself.
 //!
 //! Invariants:
 //! - Nothing is changed or created, so root can run it on the files of the service's user.
@@ -13,7 +14,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::LocalBoxFuture;
 use ordain_config::files::pool_file::PoolSpec;
-use ordain_config::{DatabaseUrl, Settings};
+use ordain_config::{DatabaseUrl, Settings, TransportKind};
 use ordain_domain::pool::Pool;
 use ordain_domain::service::guards::freshness;
 use ordain_domain::service::instances::status::Health;
@@ -31,6 +32,7 @@ pub(super) use self::health_port::{Listed, LocalHealth};
 use self::report::Details;
 pub use self::report::Status;
 use super::connect::open_database;
+use super::doctor::broker_outage;
 use crate::actors::central::{FindingsReader, ns_addresses, read_overview};
 
 const DNS_PORT: u16 = 53;
@@ -41,7 +43,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(20);
 pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
     Box::pin(async move {
         let (read, asked) = tokio::join!(within_time_limit(gather(settings)), LocalHealth::ask(settings));
-        let (stored, mut details) = match read {
+        let (mut stored, mut details) = match read {
             Ok((stored, details)) => (stored, Some(details)),
             Err(unreadable) => (vec![unreadable], None),
         };
@@ -49,7 +51,14 @@ pub fn read(settings: &Settings) -> LocalBoxFuture<'_, Status> {
         let services =
             details.as_mut().and_then(|details| details.services.as_deref_mut()).unwrap_or_default();
         let own = services.iter().filter(|one| one.host == settings.node.host).cloned().collect();
-        let listed = Listed { services: own, name_servers };
+        let has_broker = settings.transport.kind == TransportKind::Amqp;
+        let lacks_central =
+            has_broker && !services.iter().any(|one| one.service == "central" && one.is(Health::Up));
+        // Without a health port, no process here can say that it has lost the broker.
+        if has_broker && asked.is_none() {
+            stored.extend(broker_outage(settings).await);
+        }
+        let listed = Listed { services: own, name_servers, lacks_central };
         let local = LocalHealth::conclude(asked, listed, settings).await;
         if local.is_deployment_stopped(settings) {
             for one in services.iter_mut().filter(|one| !one.is(Health::Stopped)) {

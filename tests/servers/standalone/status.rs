@@ -227,3 +227,19 @@ fn failed_reload_is_a_warning_that_shows_no_secret() {
     reload(&good);
     until_status(folder.path(), 0, "OK: no problems");
 }
+
+#[test]
+fn lost_broker_is_named_without_a_health_port() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = format!(
+        "[DEFAULT]\nverbose = true\ntransport_url = rabbit://guest:guest@{}/\n[storage:sqlalchemy]\n\
+         connection = postgresql://ordain@{}/ordain\n",
+        free_port(),
+        free_port()
+    );
+    let file = folder.path().join("designate.conf");
+    std::fs::write(&file, text).unwrap();
+    let output = Command::new(program()).args(["status", "--config-file"]).arg(file).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.code() == Some(2) && text.contains("broker: no broker can be used"), "{output:?}");
+}
