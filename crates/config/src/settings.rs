@@ -170,6 +170,11 @@ impl Settings {
         self.transport.kind != TransportKind::Amqp && !self.has_raft_and_postgres()
     }
 
+    /// True if the services run separately from Designate's files, and so under the names of its units.
+    pub fn has_designate_units(&self) -> bool {
+        self.designate_state_path.is_some() && self.transport.kind == TransportKind::Amqp
+    }
+
     pub fn has_raft_and_postgres(&self) -> bool {
         self.coordinator.kind == CoordinatorKind::Raft
             && matches!(self.database.url, DatabaseUrl::Postgres(_))

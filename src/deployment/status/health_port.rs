@@ -15,6 +15,7 @@ use ordain_domain::service::problems::causes;
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::service::problems::own_host::{self, DnsState, ProcessState};
+use ordain_domain::service::problems::units;
 use ordain_remote::http::{HttpClient, HttpRequest};
 use ordain_runtime::clock::Clock;
 use ordain_runtime::health::STARTING;
@@ -175,6 +176,9 @@ impl LocalHealth {
         }
         if self.is_new {
             stored.extend(causes::after_start(&stored, host, &self.failing));
+        }
+        if settings.has_designate_units() {
+            units::name_designates(&mut stored);
         }
         causes::combine(Some(stored), host, &self.failing)
     }

@@ -17,7 +17,7 @@ use ordain_domain::service::instances::verdict::{self, MAX_MISSED_HEARTBEATS};
 use ordain_domain::service::problems::alarm::{self, BACKUP, GRACE_HEARTBEATS};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
-use ordain_domain::service::problems::{causes, lost_hosts, servers, setup};
+use ordain_domain::service::problems::{causes, lost_hosts, servers, setup, units};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::problem::Source;
 use ordain_domain::zone::recovery::Outcome;
@@ -39,6 +39,7 @@ const MAX_WAIT: Duration = Duration::from_secs(300);
 pub(crate) struct FindingsReader {
     pub(crate) heartbeat_interval: Duration,
     pub(crate) has_broker: bool,
+    has_designate_units: bool,
 }
 
 impl FindingsReader {
@@ -46,6 +47,7 @@ impl FindingsReader {
         Self {
             heartbeat_interval: settings.heartbeat_interval,
             has_broker: settings.transport.kind == TransportKind::Amqp,
+            has_designate_units: settings.has_designate_units(),
         }
     }
 
@@ -64,6 +66,9 @@ impl FindingsReader {
             && let Ok(Some(state)) = replication::of(store).await
         {
             found.extend(causes::missing_standby(&state));
+        }
+        if self.has_designate_units {
+            units::name_designates(&mut found);
         }
         Ok(found)
     }

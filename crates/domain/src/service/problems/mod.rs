@@ -13,3 +13,4 @@ pub mod replication;
 pub mod servers;
 pub mod setup;
 pub mod state_folder;
+pub mod units;
