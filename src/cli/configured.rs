@@ -110,6 +110,13 @@ impl Configured {
         Ok(settings)
     }
 
+    /// Loads the configuration for `ordain status`.
+    pub(super) fn for_status(&self) -> Result<Settings, ConfigError> {
+        let (settings, warnings) = self.read(Needs::DATABASE, true)?;
+        warn_of_effective_options(&warnings);
+        Ok(settings)
+    }
+
     /// Loads the configuration for these services, and returns its warnings.
     pub(super) fn of_services(
         &self,
@@ -261,6 +268,12 @@ impl Configured {
             .then(|| Files::new(inputs.clone()).load_over(base, &self.sources(), needs))
             .transpose()
     }
+}
+
+/// Prints the warnings that a diagnosis needs. `config check` and each start list the options without effect, of which
+/// a real `designate.conf` has dozens.
+pub(super) fn warn_of_effective_options(warnings: &[String]) {
+    warnings.iter().filter(|warning| !warning.contains("has no effect")).for_each(super::warn);
 }
 
 /// Where the value of `--config` came from, which a derived parser would lose. It adds no options.

@@ -28,7 +28,7 @@ impl Doctor {
             let services = if services.is_empty() { ServiceName::ALL.to_vec() } else { services };
             let (mut settings, warnings) = from.of_services(&services)?;
             super::state_folder::find_for(&mut settings, &services, from.own_file().as_deref());
-            warnings.iter().for_each(super::warn);
+            super::configured::warn_of_effective_options(&warnings);
             processes.push((settings, services, from.own_file()));
         }
         let mut reports = Vec::new();

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use clap::Args;
 use ordain::internal::deployment::status::{self, Status};
-use ordain_config::designate::Needs;
 
 use super::Configured;
 use super::client::status::OverApi;
@@ -38,7 +37,7 @@ impl StatusCommand {
         super::run_in_system(async {
             found = Some(match self.api.url.clone() {
                 Some(url) => self.api.read(url).await?,
-                None => status::read(&self.from.settings(Needs::DATABASE)?).await,
+                None => status::read(&self.from.for_status()?).await,
             });
             Ok(())
         })?;

@@ -242,4 +242,5 @@ fn lost_broker_is_named_without_a_health_port() {
     let output = Command::new(program()).args(["status", "--config-file"]).arg(file).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.code() == Some(2) && text.contains("broker: no broker can be used"), "{output:?}");
+    assert!(!String::from_utf8_lossy(&output.stderr).contains("has no effect"), "{output:?}");
 }
