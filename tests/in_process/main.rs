@@ -7,6 +7,7 @@ mod batches;
 mod catalogs;
 mod chaos;
 mod dnssec;
+mod edge;
 mod engine;
 mod first_start;
 mod http_listener;

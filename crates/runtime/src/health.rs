@@ -40,6 +40,9 @@ struct Dns {
     may_lack_zones: bool,
     /// When it last read the changes in its database. `None` if it has only its local copy.
     read_at: Option<Instant>,
+    /// On an edge: the time since a master last confirmed a zone, and when that was recorded.
+    master_contact: Option<(Duration, Instant)>,
+    has_expired_zones: bool,
     /// The state of the local copy, and when that was recorded.
     local_copy: Option<(CopyState, Instant)>,
 }
@@ -130,9 +133,17 @@ impl Health {
         dns.may_lack_zones = may_lack_zones;
     }
 
+    /// Records how long ago a master last confirmed a zone of this edge, and whether zones have expired since.
+    pub fn set_edge_state(&self, since_contact: Option<Duration>, has_expired_zones: bool) {
+        let mut dns = self.0.dns.lock();
+        let dns = dns.get_or_insert_default();
+        dns.master_contact = since_contact.map(|age| (age, Instant::now()));
+        dns.has_expired_zones = has_expired_zones;
+    }
+
     /// True if queries should come here.
     pub fn serves_zones(&self) -> bool {
-        self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.may_lack_zones)
+        self.0.dns.lock().is_some_and(|dns| dns.answers && !dns.may_lack_zones && !dns.has_expired_zones)
     }
 
     pub fn set_local_copy(&self, state: Option<CopyState>) {
@@ -147,14 +158,15 @@ impl Health {
 
     /// The state of the name server, unless the process has none, or it has no data yet.
     pub fn dns(&self) -> Option<DnsState> {
-        let Dns { answers, read_at, local_copy, .. } = (*self.0.dns.lock())?;
+        let Dns { answers, read_at, master_contact, local_copy, .. } = (*self.0.dns.lock())?;
         let local_copy = local_copy.map(|(state, at)| CopyState {
             age_seconds: state.age_seconds + at.elapsed().as_secs(),
             ..state
         });
         let data_age_seconds =
             read_at.map(|at| at.elapsed().as_secs()).or(local_copy.map(|copy| copy.age_seconds));
-        Some(DnsState { answers, data_age_seconds, local_copy })
+        let since_contact = master_contact.map(|(age, at)| age.saturating_add(at.elapsed()).as_secs());
+        Some(DnsState { answers, data_age_seconds: data_age_seconds.max(since_contact), local_copy })
     }
 
     /// Returns a snapshot of all conditions.

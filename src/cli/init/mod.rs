@@ -36,6 +36,7 @@ use ordain_config::listen_address;
 use ordain_domain::auth::static_token::SecretToken;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
+use ordain_domain::service::guards::edge;
 
 pub(super) use self::add_server::AddServer;
 pub(super) use self::change_address::ChangeAddress;
@@ -283,7 +284,7 @@ impl Setup {
                 files.add(cert_file.clone(), code.certificate.clone(), Access::ServiceReads);
                 files.add(key_file.clone(), key, Access::ServiceReads);
                 let text = code.encode()?;
-                (text.clone(), summary::secondary(self, &text), "primary")
+                (text.clone(), summary::secondary(self, &text), edge::TOKEN)
             }
             _ => {
                 check_certificate(&settings)?;

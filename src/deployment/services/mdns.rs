@@ -74,6 +74,7 @@ impl Assembly {
         let store = server.store.clone().with_own_pause();
         let limit_poller = Arc::new(self.update_limit_poller(&store, &service.limiter, has_api));
         retry_with_backoff(condition, || async { Ok(limit_poller.poll().await?) }).await?;
+        retry_with_backoff(condition, || async { Ok(self.watch_masters(&store).await?) }).await?;
         self.open_listeners(server).await?;
         Ok(Listening { service, limit_poller })
     }

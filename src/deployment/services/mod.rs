@@ -11,6 +11,7 @@ mod clock_watch;
 mod cluster_status;
 mod database_memory;
 mod database_probe;
+mod edge;
 mod findings;
 mod first_pool;
 mod fitness;

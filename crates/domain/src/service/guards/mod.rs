@@ -3,6 +3,7 @@
 pub mod beacon;
 pub mod clock;
 pub mod database;
+pub mod edge;
 pub mod fitness;
 pub mod freshness;
 pub mod host_database;

@@ -25,7 +25,11 @@ const BROKER_FIX: &str = "start RabbitMQ, or end the alarm that `rabbitmq-diagno
 const CAUSES: [(&str, Check, &str); 6] = [
     (MEMBERSHIP, Check::Waiting, "do what that message says"),
     (DEPLOYMENT, Check::Waiting, "do what that message says"),
-    (DNS, Check::Dns, "connect this host to the deployment's database again, and it resumes by itself"),
+    (
+        DNS,
+        Check::Dns,
+        "connect this host to the deployment's database or its masters again, and it resumes by itself",
+    ),
     (SECRETS, Check::Waiting, "correct [secrets] keys, and restart the process (`systemctl restart`)"),
     (DATABASE, Check::Database, DATABASE_FIX),
     (BROKER, Check::Broker, BROKER_FIX),

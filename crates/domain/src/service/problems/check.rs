@@ -78,7 +78,7 @@ checks! {
     watched {
         Waiting "waiting" Critical
             "The process refuses to serve, because its database is empty, a copy or the wrong one, its secrets key does not fit, or it was removed from the cluster.";
-        Dns "DNS" Critical "This host answers no DNS queries: Ordain is stopped or starting, or is behind the other hosts.";
+        Dns "DNS" Critical "Ordain is stopped, starting or behind on this host, or a cut-off edge has expired zones.";
         Database "database" Critical "The database cannot be reached or written, or its disk is full.";
         Broker "broker" Critical "RabbitMQ cannot be reached, refuses the login, or has a memory or disk alarm.";
         Service "service" Critical "Ordain is not running, or a service other than the sink has no instance that is UP.";

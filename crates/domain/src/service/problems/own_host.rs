@@ -21,7 +21,7 @@ use crate::time::Timestamp;
 pub struct DnsState {
     /// False while it is starting, or answers only with SERVFAIL.
     pub answers: bool,
-    /// The seconds since it has last read the changes in its database.
+    /// The seconds since it has last read the changes in its database or, on an edge, since a master last confirmed a zone.
     pub data_age_seconds: Option<u64>,
     /// Unset unless it has a complete local copy of the zones.
     #[serde(default, skip_serializing_if = "Option::is_none")]

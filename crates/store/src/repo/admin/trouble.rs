@@ -25,7 +25,7 @@ use crate::value::{args, json};
 /// The refreshes of a secondary zone that must fail in a row.
 const MAX_FAILURES: u32 = 3;
 const MAX_SIGNED_ZONES: u32 = 20;
-const SECONDARY: &str = "zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.deleted || '' = '0' \
+pub(in crate::repo) const SECONDARY: &str = "zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.deleted || '' = '0' \
                          AND z.kind || '' = 'SECONDARY' AND z.action <> 'DELETE'";
 
 /// How many zones or aliases have some trouble, and one of them as an example.

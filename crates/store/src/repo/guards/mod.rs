@@ -1,6 +1,7 @@
 //! Guards against a write that comes too late, comes twice, or follows a restore of the database.
 
 pub mod deposits;
+pub mod edge;
 pub mod fences;
 pub mod idempotency;
 pub mod identity;
