@@ -46,3 +46,11 @@ pub async fn of(store: &Store) -> Result<Option<Replication>, StoreError> {
         standbys,
     }))
 }
+
+/// True if this primary has been a standby, or has a slot for one. Fails on a standby, and on SQLite.
+pub async fn shows_former_standby(store: &Store) -> Result<bool, StoreError> {
+    // The name of a WAL file begins with its timeline.
+    let sql = "SELECT 1::bigint AS n WHERE left(pg_walfile_name(pg_current_wal_lsn()), 8) <> '00000001' \
+               OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active)";
+    store.read(|tx| Box::pin(async move { Ok(tx.row(sql, Vec::new()).await?.is_some()) })).await
+}

@@ -60,6 +60,8 @@ pub(super) struct Setup {
     pub(super) memory_finding: Option<Finding>,
     /// The expired zones of an edge that is cut off.
     pub(super) edge_finding: Option<Finding>,
+    /// The loss of PostgreSQL's last standby.
+    pub(super) standby_finding: Option<Finding>,
     /// The problems that the periodic checks of the pools have found.
     pub(super) pool_findings: Vec<Finding>,
     /// The problems of the outside secondaries, as this process's worker sees them.
@@ -116,7 +118,7 @@ impl Setup {
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
         let findings = findings.chain(&self.pool_findings).chain(&self.outside_findings);
-        let findings = findings.chain(&self.edge_finding);
+        let findings = findings.chain(&self.edge_finding).chain(&self.standby_finding);
         for finding in
             findings.chain(&self.copy_findings).chain(&self.memory_finding).chain(&self.tasks.findings)
         {

@@ -28,6 +28,7 @@ mod second_servers;
 mod secondary_signatures;
 mod secret_keys;
 pub(super) mod sink;
+mod standby;
 mod start;
 mod tasks;
 mod update_limits;

@@ -186,6 +186,7 @@ impl Start {
             membership = Some(assembly.central(&store, agreement.first_timeline(), condition).await?);
             assembly.watch_database(&store);
             assembly.watch_backups(&store);
+            assembly.watch_standby(&store);
             self.findings_store.get_or_init(|| store.clone());
             condition.set_healthy();
             assembly.central_reachable.cancel();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordain_domain::zone::Zone;
 use ordain_store::fixtures::{at, zone};
 use ordain_store::repo::zones;
-use ordain_store::{Connections, Store, StoreError};
+use ordain_store::{Connections, Store, StoreError, replication};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -196,4 +196,17 @@ async fn process_starts_on_a_promoted_primary_that_lacks_its_standby() {
     pair.standby.set("synchronous_standby_names", "").await;
     again.until_ready();
     server.until_status(&create_zone(&server, "other.example."), "ACTIVE");
+}
+
+#[tokio::test]
+async fn promoted_server_shows_that_it_has_had_a_standby() {
+    let pair = Pair::start().await;
+    let primary = Store::open(&pair.url).await.unwrap();
+    assert_eq!(replication::shows_former_standby(&primary).await, Ok(false));
+    pair.primary.stop();
+    pair.standby.promote().await;
+    let port = |server: &Postgres| format!(":{}", server.port());
+    let promoted = Store::open(&pair.url.replace(&port(&pair.primary), &port(&pair.standby))).await.unwrap();
+    assert_eq!(replication::shows_former_standby(&promoted).await, Ok(true));
+    assert!(replication::of(&promoted).await.unwrap().unwrap().lost_standby(true).is_some());
 }

@@ -149,7 +149,8 @@ def standby(site: Site) -> None:
         time.sleep(OUTAGE)
         site.follow("db2", STANDBY, "Promote the standby")
         await_writes_after(clients, "the promotion")
-        guide.await_ok(site)
+    guide.give_up_standby(site)
+    guide.await_ok(site)
     require_changes_resolved(clients)
 
 

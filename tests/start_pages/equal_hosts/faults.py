@@ -171,6 +171,7 @@ def fail_over(site: Site) -> None:
             require(clients.accepted["ns3"] == accepted, "ns3 took a write on the former primary")
         clients.await_writes(*THREE)
     clients.compare()
+    guide.give_up_standby(site)
     guide.check(site)
 
 
@@ -215,6 +216,7 @@ def former_primary(site: Site) -> None:
     with clients.running():
         clients.expect("ns3")
     clients.compare()
+    guide.give_up_standby(site)
     guide.check(site)
 
 

@@ -110,6 +110,13 @@ def check(site: Site, hosts: tuple[str, ...] = THREE) -> None:
         site.run(host, "ordain zone list --token-file /etc/ordain/admin.token")
 
 
+def give_up_standby(site: Site) -> None:
+    """After a promotion, `ordain status` misses the standby until its advice is followed."""
+    until(lambda: site.run("ns1", "! ordain status", "(?m)^  standby: "))
+    for host in THREE:
+        site.run(host, f"sed -i '/postgresql:/s|@[^@/,]*,|@|' {CONFIG}; systemctl restart ordain")
+
+
 def token_of(site: Site, host: str) -> str:
     return site.file(host, "/etc/ordain/admin.token").read_text().strip()
 

@@ -121,6 +121,7 @@ checks! {
             "A token in use, or a static one, expires within 14 days or has expired within 7. Tokens for a week or less are left out.";
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
+        Standby "standby" Warning "`[database] url` has several servers, but the last standby has been gone for a minute.";
         Clock "clock" Warning "Clocks differ by more than 10 seconds, or one has skipped a day.";
         Settings "settings" Warning "A setting that must agree differs between hosts, five minutes after their last restart.";
         Policy "policy" Warning "The policy differs between processes, five minutes after its last change.";
@@ -152,7 +153,6 @@ checks! {
         Pools "pools";
         Secrets "secrets";
         SingleSignOn "single sign-on";
-        Standby "standby";
         Transfers "transfers";
         User "user";
     }

@@ -1,6 +1,9 @@
-//! Decides whether a fail-over of PostgreSQL can lose acknowledged changes.
+//! Decides whether a fail-over of PostgreSQL can lose acknowledged changes, or has become impossible.
 
 use std::fmt;
+
+use crate::service::problems::check::Check;
+use crate::service::problems::finding::Finding;
 
 /// The replication of a primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +48,23 @@ pub enum Protection {
 }
 
 impl Replication {
+    /// True if a server that can be promoted is connected.
+    pub fn has_standby(&self) -> bool {
+        self.standbys.iter().any(|standby| !standby.is_tool)
+    }
+
+    /// The problem of a primary that has had a standby, and goes on without one. Waiting commits have their own finding.
+    pub fn lost_standby(&self, has_had_standby: bool) -> Option<Finding> {
+        (has_had_standby && !self.has_standby() && self.protection() != Protection::Blocked).then(|| {
+            Finding::new(
+                Check::Standby,
+                "PostgreSQL's standby has gone, so the loss of the primary can lose all changes since the last backup",
+                "start or set up a standby; to go on without one, leave only the primary in [database] url, and \
+                 restart each host in turn",
+            )
+        })
+    }
+
     pub fn protection(&self) -> Protection {
         if self.standby_names.trim().is_empty() {
             return if self.standbys.is_empty() { Protection::SingleServer } else { Protection::NoneNamed };
@@ -57,10 +77,9 @@ impl Replication {
         let named = || self.standbys.iter().filter(|standby| is_named(&standby.name));
         let is_quorum =
             self.standby_names.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("ANY"));
-        let can_fail_over = self.standbys.iter().any(|standby| !standby.is_tool);
         if named().count() < required {
             Protection::Blocked
-        } else if can_fail_over && named().filter(|standby| standby.is_tool).count() >= required {
+        } else if self.has_standby() && named().filter(|standby| standby.is_tool).count() >= required {
             Protection::ConfirmedByTools
         } else if is_quorum && named().count() > required {
             Protection::Quorum
@@ -124,6 +143,24 @@ mod tests {
                 standbys: connected.split_whitespace().map(standby).collect(),
             };
             assert_eq!(replication.protection(), expected, "{replication:?}");
+        }
+    }
+
+    #[test]
+    fn standby_is_missed_only_where_there_was_one_and_commits_go_on() {
+        for (names, is_tool, has_had_standby, is_missed) in [
+            ("", None, false, false),
+            ("", None, true, true),
+            ("", Some(false), true, false),
+            ("*", Some(true), true, true),
+            ("*", None, true, false),
+        ] {
+            let replication = Replication {
+                standby_names: names.to_owned(),
+                synchronous_commit: String::from("on"),
+                standbys: Vec::from_iter(is_tool.map(|is_tool| Standby { is_tool, ..Standby::default() })),
+            };
+            assert_eq!(replication.lost_standby(has_had_standby).is_some(), is_missed, "{replication:?}");
         }
     }
 }

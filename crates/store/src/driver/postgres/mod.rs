@@ -111,6 +111,11 @@ impl PostgresDriver {
         Target::parse(url).map(drop)
     }
 
+    /// The number of servers in a URL. An invalid URL has none.
+    pub fn host_count(url: &str) -> usize {
+        Target::parse(url).map_or(0, |target| target.hosts.len())
+    }
+
     /// Returns the hosts of a URL that are neither a socket folder nor given a `hostaddr`. An invalid URL has none.
     pub fn hosts_to_resolve(url: &str) -> Vec<String> {
         let Ok(target) = Target::parse(url) else { return Vec::new() };

@@ -189,6 +189,12 @@ fn expect_report(site: &Site, event: Event) {
     } else {
         assert_eq!(listed, NOTHING_RECOVERED);
     }
+    if matches!(event, Event::LaggingStandby | Event::CleanFailOver) {
+        until("the status to warn only of the standby", || {
+            site.run("status").is_err_and(|text| text.contains("Findings: 1\n  standby: "))
+        });
+        return;
+    }
     let status = until_some("the status to warn of nothing", || site.run("status").ok());
     assert!(status.contains("OK: no problems"), "{status}");
 }
