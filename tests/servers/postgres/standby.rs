@@ -101,7 +101,27 @@ async fn interrupted_commit_and_its_retry_do_not_succeed_without_the_standby() {
         pair.until_waiting(1).await;
         pair.standby.start_again();
     };
-    assert_eq!(tokio::join!(ensure(&store, &zone), standby_returns).0, Ok(()));
+    let outcome = tokio::join!(ensure(&store, &zone), standby_returns).0;
+    // The standby may need longer to start than a commit waits.
+    assert!(matches!(outcome, Ok(()) | Err(StoreError::Unsettled { .. })), "{outcome:?}");
+    until_async("the retry to succeed", async || ensure(&store, &zone).await.is_ok()).await;
+}
+
+#[tokio::test]
+async fn writes_fail_within_seconds_while_the_standby_is_down() {
+    let pair = Pair::start().await;
+    let store = Store::open(&pair.url).await.unwrap();
+    pair.standby.stop();
+    let (first, second, limit) = (zone("a.example."), zone("b.example."), Duration::from_secs(15));
+    let outcome = timeout(limit, ensure(&store, &first)).await.unwrap();
+    assert!(matches!(outcome, Err(StoreError::Unsettled { .. })), "{outcome:?}");
+    let outcome = timeout(limit, ensure(&store, &second)).await.unwrap();
+    assert!(matches!(outcome, Err(StoreError::Unavailable { .. })), "{outcome:?}");
+    pair.until_waiting(1).await;
+
+    pair.standby.start_again();
+    until_async("writes to resume", async || ensure(&store, &second).await.is_ok()).await;
+    assert_eq!(exists(&store, &first).await, Ok(true));
 }
 
 #[tokio::test]

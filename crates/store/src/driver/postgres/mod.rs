@@ -72,7 +72,7 @@ use crate::migrate;
 pub struct PostgresDriver {
     pool: Pool,
     readers: Arc<Readers>,
-    writers: Writers,
+    writers: Arc<Writers>,
     connector: Arc<Connector>,
     growth: Growth,
     pooler_checked: OnceCell<()>,
@@ -94,7 +94,7 @@ impl PostgresDriver {
             Arc::clone(&connector.expiry),
         ));
         idle::close_spare(&pool, &connector.runtime);
-        let writers = Writers::new(pool.status().max_size, connections.patience);
+        let writers = Arc::new(Writers::new(pool.clone(), connections.patience));
         let connector = Arc::new(connector);
         Ok(Self {
             pool,
@@ -179,7 +179,7 @@ impl Driver for PostgresDriver {
                     let permit = self.writers.admit().await?;
                     let connection = self.lease().await?;
                     self.growth.record_write(&self.pool);
-                    PostgresTx::writing(connector, connection, permit)
+                    PostgresTx::writing(connector, connection, permit, Arc::clone(&self.writers))
                 }
             };
             Ok(Box::new(tx) as Box<dyn Tx>)

@@ -24,6 +24,7 @@ use tokio_postgres::Error;
 use super::batch::{self, Failed, StatementResult, Step};
 use super::connect::{Connector, by_keys};
 use super::readers::Readers;
+use super::writers::Writers;
 use super::{copy, progress};
 use crate::driver::{Dialect, Mode, Must, Tx};
 use crate::error::StoreError;
@@ -46,6 +47,8 @@ pub(super) struct PostgresTx {
     connector: Arc<Connector>,
     /// Held by a writer.
     permit: Option<OwnedSemaphorePermit>,
+    /// Set for a writer.
+    writers: Option<Arc<Writers>>,
     mode: Mode,
     begun: bool,
     /// The next statements may run without a transaction if they only read.
@@ -71,9 +74,11 @@ impl PostgresTx {
         connector: Arc<Connector>,
         connection: Object,
         permit: OwnedSemaphorePermit,
+        writers: Arc<Writers>,
     ) -> Self {
         let mut tx = Self::new(connector, Mode::Write, Some(connection), None);
         tx.permit = Some(permit);
+        tx.writers = Some(writers);
         tx
     }
 
@@ -92,6 +97,7 @@ impl PostgresTx {
             sources,
             connector,
             permit: None,
+            writers: None,
             mode,
             begun: false,
             autocommit: false,
@@ -397,7 +403,12 @@ impl Tx for PostgresTx {
     fn commit(mut self: Box<Self>) -> BoxFuture<'static, Result<(), StoreError>> {
         Box::pin(async move {
             let connector = Arc::clone(&self.connector);
-            connector.watch(self.finish()).await
+            let writers = self.writers.take();
+            let commit = std::pin::pin!(connector.watch(self.finish()));
+            match writers {
+                Some(writers) => writers.await_commit(commit).await,
+                None => commit.await,
+            }
         })
     }
 
