@@ -17,6 +17,7 @@ use ordain_domain::service::instances::update_limits::UpdateLimits;
 use ordain_domain::service::problems::differences::ROLLING_HEARTBEATS;
 use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::service::problems::setup::{SOLO, digest, on_host};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -62,6 +63,8 @@ pub(super) struct Setup {
     pub(super) edge_finding: Option<Finding>,
     /// The loss of PostgreSQL's last standby.
     pub(super) standby_finding: Option<Finding>,
+    /// The events in the sink's dead-letter queue, which its listener counts.
+    pub(super) dead_letter_finding: Arc<Mutex<Option<Finding>>>,
     /// The problems that the periodic checks of the pools have found.
     pub(super) pool_findings: Vec<Finding>,
     /// The problems of the outside secondaries, as this process's worker sees them.
@@ -118,7 +121,8 @@ impl Setup {
         }
         let findings = self.file_findings.iter().chain(&self.failed_reload).chain(&self.raft_findings);
         let findings = findings.chain(&self.pool_findings).chain(&self.outside_findings);
-        let findings = findings.chain(&self.edge_finding).chain(&self.standby_finding);
+        let dead_letters = self.dead_letter_finding.lock().clone();
+        let findings = findings.chain(&self.edge_finding).chain(&self.standby_finding).chain(&dead_letters);
         for finding in
             findings.chain(&self.copy_findings).chain(&self.memory_finding).chain(&self.tasks.findings)
         {

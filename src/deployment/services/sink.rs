@@ -75,7 +75,9 @@ impl Assembly {
             let [condition, dead_letters] = ["sink queues", "sink dead letters"]
                 .map(|name| if is_idle { Condition::alone(name) } else { self.health.condition(name) });
             dead_letters.set_healthy();
-            let listener = Listener { broker, config: config.clone(), condition, dead_letters };
+            let dead_letter_finding = Arc::clone(&self.setup.lock().dead_letter_finding);
+            let listener =
+                Listener { broker, config: config.clone(), condition, dead_letters, dead_letter_finding };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
             let permissions = self.fitness.permissions();

@@ -163,6 +163,8 @@ async fn a_pool_gets_copies_and_rejected_events_become_dead_letters() {
     until_async("two dead letters", async || sink.log().matches("dead-lettered").count() == 2).await;
     cloud.publish(instance_created("2", "b", &["10.0.0.2"])).await;
     cloud.until_hosts(&["b"]).await;
+    let reported = format!("wait in the queue {dead_letters}: ");
+    cloud.server.until("/v2/status/findings", |_, list| list.to_string().contains(&format!("{reported}2")));
     for (body, reason) in rejected {
         let options = BasicGetOptions { no_ack: true };
         let letter =
@@ -174,6 +176,9 @@ async fn a_pool_gets_copies_and_rejected_events_become_dead_letters() {
     }
     assert_eq!(cloud.ready_messages(&dead_letters).await, 0);
     assert_eq!(cloud.ready_messages(&cloud.queue()).await, 4, "other consumers keep their messages");
+    cloud
+        .server
+        .until("/v2/status/findings", |status, list| status == 200 && !list.to_string().contains(&reported));
 }
 
 #[tokio::test]

@@ -13,13 +13,16 @@ mod offer;
 mod queues;
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
 use lapin::{Connection, ConnectionProperties};
 use ordain_config::{AmqpConfig, BrokerUrl, SinkConfig};
+use ordain_domain::service::problems::finding::Finding;
 use ordain_runtime::health::Condition;
 use ordain_runtime::sync::backoff::{Backoff, jitter};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -51,6 +54,8 @@ pub(crate) struct Listener {
     pub(crate) condition: Condition,
     /// Fails while the broker refuses a dead letter.
     pub(crate) dead_letters: Condition,
+    /// Set while the dead-letter queue has messages.
+    pub(crate) dead_letter_finding: Arc<Mutex<Option<Finding>>>,
 }
 
 impl Listener {

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions};
@@ -14,6 +15,7 @@ use lapin::protocol::AMQPSoftError;
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{Channel, Connection, ExchangeKind};
 use ordain_config::{DeclareExchanges, SinkConfig};
+use ordain_domain::service::problems::dead_letters;
 use ordain_runtime::sync::backoff::Backoff;
 use tokio::time::{sleep, timeout};
 
@@ -72,12 +74,31 @@ impl Session<'_> {
     }
 
     /// Repeats the bindings, because an exchange can appear, or be deleted and declared again, at any time. Also
-    /// detects a broker that has stopped responding.
+    /// detects a broker that has stopped responding, and counts the dead letters.
     pub(super) async fn maintain(self, subscriptions: &[Subscription]) -> Result<Infallible, String> {
         let mut delays = POLL_DELAYS;
         loop {
             sleep(delays.next_delay()).await;
             self.bind(subscriptions).await?;
+            self.count_dead_letters().await;
+        }
+    }
+
+    /// A failure leaves the last count standing, and stops no message.
+    async fn count_dead_letters(self) {
+        let (queue, count) = (&self.dead_letter_queue(), &AtomicU32::new(0));
+        let declare = |channel: Channel| async move {
+            let options = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
+            let found = channel.queue_declare(short(queue), options, FieldTable::default()).await?;
+            count.store(found.message_count(), Ordering::Relaxed);
+            Ok(())
+        };
+        match self.attempt(&format!("counting the messages in {queue}"), CONFIGURE, declare).await {
+            Ok(_) => {
+                *self.listener.dead_letter_finding.lock() =
+                    dead_letters::finding(queue, count.load(Ordering::Relaxed));
+            }
+            Err(reason) => tracing::debug!(reason, "failed to count the dead letters"),
         }
     }
 

@@ -138,6 +138,7 @@ checks! {
              answer. It needs `[delegation] check_interval`.";
         Aliases "aliases" Warning
             "An ALIAS has no addresses, or three lookups of its target in a row have failed or found none.";
+        DeadLetters "dead letters" Warning "The sink's [dead-letter queue](sink.md#dead-letters) has events.";
         Zones "zones" Warning "A zone is in ERROR, and no problem above is the cause.";
     }
     // Only `ordain doctor` and a starting process make these.

@@ -3,6 +3,7 @@
 pub mod alarm;
 pub mod causes;
 pub mod check;
+pub mod dead_letters;
 pub mod differences;
 pub mod fault_kinds;
 pub mod finding;
