@@ -122,9 +122,7 @@ impl Comparison<'_> {
             tracing::info!(zone = %lost.name, "removing a zone that the database lacks from the local copy");
             removed.push(lost.id);
             // The feed never shows such a zone again, and its entry could hide a new zone of the same name.
-            if self.copy.loader.zone_table().is_evicted(lost.id) {
-                self.copy.loader.zone_table().unlist(lost.id);
-            }
+            self.copy.loader.zone_table().unlist(lost.id);
         }
         self.copy.with_file(move |file| file.put_zones(&rows, &removed)).await?;
         self.copy.write_from_memory(in_memory, Vec::new()).await?;
