@@ -97,10 +97,11 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         let mut aliases = [0; MAX_ALIASES];
         for at in 0..MAX_ALIASES {
             let (found, labels) = find(zone, &name);
-            // A referral to an unavailable child would lead back to this server. Only its DS set is the parent's.
             let is_ds_of_cut =
                 matches!(found, Found::Cut(_)) && wanted == kind::DS && labels == name.labels();
-            if at == 0 && !is_ds_of_cut && self.is_missing(search, &name) {
+            // The parent answers for an unavailable child's DS set, and may refer to servers that are not its own.
+            let is_parents = || matches!(found, Found::Cut(cut) if is_ds_of_cut || !self.leads_back(cut));
+            if at == 0 && self.is_missing(search, &name) && !is_parents() {
                 return Ok(self.fail(causes::NO_ZONE_DATA));
             }
             if at == 0 && wanted == kind::DS && self.is_undelegated_child(search, found) {
@@ -223,6 +224,12 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
     fn is_missing(&self, search: Search<'_>, name: &QName) -> bool {
         let is_seen = |zone, pool| search.zone_table.filter().rank(search.scope, zone, pool).is_some();
         search.zone_table.missing().any_between(self.zone.origin_labels(), name, is_seen)
+    }
+
+    /// True if a delegation names a server of this zone, and so probably this one.
+    fn leads_back(&self, cut: NodeView<'_>) -> bool {
+        let Some((own, named)) = self.zone.apex().set(kind::NS).zip(cut.set(kind::NS)) else { return false };
+        named.records().any(|host| own.records().any(|server| server.eq_ignore_ascii_case(host)))
     }
 
     /// True if the node's DNAME is in the answer already. Unbound rejects an answer that has it twice.

@@ -64,14 +64,16 @@ async fn answers_are_right_before_anything_is_loaded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn parent_gives_no_referral_to_an_unavailable_child() {
+async fn parent_refers_to_an_unavailable_child_only_on_other_servers() {
     let fx = Fixture::new().await;
     let parent = fx.create("example.org.", 1).await;
     fx.create("kid.example.org.", 1).await;
-    fx.run("UPDATE zones SET kind = 'SECONDARY' WHERE name = 'kid.example.org.'").await;
-    for child in ["kid.example.org.", "other.example.org."] {
-        fx.change(parent, child, Some("ns.example.org.")).await;
+    fx.create("away.example.org.", 1).await;
+    fx.run("UPDATE zones SET kind = 'SECONDARY' WHERE name <> 'example.org.'").await;
+    for name in ["example.org.", "kid.example.org.", "other.example.org."] {
+        fx.change(parent, name, Some("ns.example.org.")).await;
     }
+    fx.change(parent, "away.example.org.", Some("ns.example.net.")).await;
     fx.publish(parent).await;
     fx.run("UPDATE recordsets SET kind = 'NS' WHERE kind = 'A' AND name NOT LIKE 'w0.%'").await;
     let mdns = fx.mdns(true);
@@ -81,6 +83,7 @@ async fn parent_gives_no_referral_to_an_unavailable_child() {
         ("kid.example.org.", HickoryType::NS, ResponseCode::ServFail, None),
         ("w0.kid.example.org.", HickoryType::DS, ResponseCode::ServFail, None),
         ("kid.example.org.", HickoryType::DS, ResponseCode::NoError, Some(HickoryType::SOA)),
+        ("w0.away.example.org.", HickoryType::A, ResponseCode::NoError, Some(HickoryType::NS)),
         ("w0.other.example.org.", HickoryType::A, ResponseCode::NoError, Some(HickoryType::NS)),
     ] {
         let answer = send_query(&mdns, name, qtype, TransportProtocol::Udp).await.remove(0);
