@@ -1,6 +1,7 @@
 //! The database of three equal hosts goes back, and a person decides which records count.
 
 use hickory_proto::rr::RecordType;
+use serde_json::Value;
 
 use crate::postgres::hosts::accidents::{
     administer, dump, load_dump, name_of, prepare, replace, status, work_for_a_day,
@@ -16,7 +17,13 @@ async fn newer_copy_of_a_zone_that_was_edited_since_is_saved_for_a_person() {
     let mut processes = start_cluster(&hosts, &url);
     prepare(&hosts[0]);
     dump(&hosts[0], &url);
+    let noon = jiff::Timestamp::now().as_microsecond();
     administer(&hosts[0], &["record set example.org noon A 192.0.2.2 --wait"]);
+    // A host may lose its last second.
+    until("the second host's mark", || {
+        let memory: Value = serde_json::from_str(&hosts[1].read("data/coordinator/database.json")).unwrap();
+        memory["mark"].as_i64() >= Some(noon)
+    });
     processes[1..].iter_mut().for_each(Part::stop);
     administer(&hosts[0], &["record set example.org evening A 192.0.2.3"]);
     until_async("the change", async || hosts[0].ask("evening.example.org.", RecordType::A).await.is_ok())
@@ -30,7 +37,7 @@ async fn newer_copy_of_a_zone_that_was_edited_since_is_saved_for_a_person() {
         hosts[1].run("record set example.org www A 192.0.2.4 --token-file first.token").is_ok()
     });
     processes[0].start_again();
-    processes[0].until_ready();
+    processes.iter_mut().for_each(Part::until_ready);
 
     assert!(status(&hosts[0]).contains("versions of zones that the database lacks are saved"));
     let shown = hosts[1].run("db recover example.org").unwrap();
@@ -88,6 +95,7 @@ async fn wrong_dump_is_not_served_and_the_right_one_is_still_repaired() {
     let expect_refusal = async || {
         for host in &hosts {
             until("the refusal", || status(host).contains("--other-database"));
+            until("the name server", || std::net::TcpStream::connect(host.dns).is_ok());
             let ask = async || host.ask("www.example.org.", RecordType::A).await;
             until_async("an answer", async || ask().await.is_ok()).await;
             assert_eq!(ask().await.unwrap(), ["192.0.2.2"]);
