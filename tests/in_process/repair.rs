@@ -286,6 +286,26 @@ fn zone_that_is_created_again_after_a_loss_saves_the_servers_zone_first() {
 }
 
 #[test]
+fn version_that_a_host_has_recovered_is_not_saved_from_a_server_again() {
+    run(async {
+        let (world, _) = start(Spec::all_in_one()).await?;
+        for statement in [
+            "INSERT INTO database_gaps (kept_mark, next_mark, noticed_at, is_deliberate, is_recovered, edit_id) \
+             VALUES (1, 2, 2, FALSE, TRUE, '1e4fab51a16f000')",
+            "INSERT INTO recovered_zones (kept_mark, zone_id, name, generation, host, outcome, is_dismissed, pool_id, \
+             serial) SELECT 1, id, name, generation, 'ns1', 'applied', TRUE, pool_id, serial FROM zones",
+            "DELETE FROM zones",
+        ] {
+            sql(&world, statement).await?;
+        }
+        let id = world.api().create_zone(ZONE).await?.id;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!(saved_versions(&world).await?, []);
+        Ok(())
+    });
+}
+
+#[test]
 fn audit_runs_soon_after_a_start() {
     run(async {
         let spec = Spec::all_in_one().with_settings(|settings| settings.producer.audit.interval = 100 * HOUR);

@@ -245,7 +245,7 @@ pub async fn saved(tx: &mut dyn Tx, name: &Name, since: Timestamp) -> Result<Vec
     tx.rows(sql, args![name.as_str(), since]).await?.into_iter().map(read).collect()
 }
 
-/// Reads the entries that name servers have caused for a name.
+/// Reads the entries that name servers have caused for a name, and those of a host that has had the same serial.
 pub async fn sightings(
     tx: &mut dyn Tx,
     pool: PoolId,
@@ -253,9 +253,9 @@ pub async fn sightings(
     serial: Serial,
 ) -> Result<Sightings, StoreError> {
     let sql = "SELECT serial, outcome, is_dismissed FROM recovered_zones \
-               WHERE LOWER(name) = LOWER($1) AND pool_id = $2 AND kept_mark < 0";
+               WHERE LOWER(name) = LOWER($1) AND pool_id = $2 AND (kept_mark < 0 OR serial = $3)";
     let mut found = Sightings::default();
-    for mut row in tx.rows(sql, args![name.as_str(), pool]).await? {
+    for mut row in tx.rows(sql, args![name.as_str(), pool, serial]).await? {
         let outcome = row.text("outcome")?;
         let is_open = !row.bool("is_dismissed")?;
         if Serial::new(row.number("serial")?) == serial {
