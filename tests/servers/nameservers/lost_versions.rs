@@ -75,6 +75,9 @@ fn signed_copy_stays_on_the_server_until_the_owner_confirms() {
     cloud.ordain.post_empty(&format!("{zone}/dnssec/confirm_key_loss")).is(200);
     cloud.settle(&zone, false);
     cloud.assert_equal_to_api(&zone, ZONE);
+    // The recheck may follow an accident, so the server's version was saved before it was replaced.
+    assert!(cloud.command(&["db", "recover", ZONE]).contains("+ lost.example.org. "));
+    cloud.command(&["db", "recover", ZONE, "--dismiss"]);
     assert_eq!(cloud.ordain.read("/v2/status/findings")["findings"], json!([]));
 }
 
