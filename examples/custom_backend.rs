@@ -118,8 +118,11 @@ fn pool_file_can_name_the_custom_driver() -> anyhow::Result<()> {
         let limit = std::time::Duration::from_secs(60);
         let request = ordain::remote::http::HttpRequest { method: "POST".parse()?, url, body, headers: Vec::new() };
         ordain::remote::http::HttpClient::new(None, limit)?.send(request).await?;
-        // The server is notified once the driver has succeeded.
-        tokio::time::timeout(limit, server.recv(&mut [0; 512])).await??;
+        // The server is notified once the driver has succeeded. NOTIFY has the opcode 4.
+        let mut message = [0_u8; 512];
+        while (message[2] >> 3) & 0xf != 4 {
+            tokio::time::timeout(limit, server.recv(&mut message)).await??;
+        }
         let entry = fs::read_dir(&zones).await?.next_entry().await?.ok_or(io::Error::other("no file"))?;
         assert!(fs::read_to_string(entry.path()).await?.starts_with("secondary example.org. 127.0.0.1:"));
         deployment.drain().await;

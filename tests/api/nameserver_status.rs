@@ -82,7 +82,8 @@ fn only_operators_see_the_details_of_a_target_error() {
         apply_pools(&world, "[{ name: default, targets: [{ type: pdns4 }] }]").await?;
         let owner = world.member_of("owner");
         let zone = owner.create_zone("example.org.").await?.id;
-        world.advance(Duration::from_secs(1)).await;
+        let has_reason = async || Ok(!owner.in_zone(&zone).read("").await["status_reason"].is_null());
+        world.until("the target's error", has_reason).await?;
         let summary = "pdns4 target 127.0.0.1 is misconfigured";
         assert_eq!(owner.in_zone(&zone).read("").await["status_reason"], summary);
         let admin = world.api().clone().with("x-auth-all-projects", "true");

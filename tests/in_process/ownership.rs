@@ -300,6 +300,8 @@ fn push_of_a_whole_zone_keeps_what_ordain_has_added() {
         let (api, owner) = (site.world.member_of("shop"), site.member("shop"));
         site.world.resolver().set("app.example.net.", 60, &["192.0.2.80"]).unwrap();
         change(&owner, upsert("example.org.", "ALIAS", &["app.example.net."])).await;
+        let has_addresses = async || Ok(!site.served("example.org.", RecordType::A).await?.is_empty());
+        site.world.until("the alias's addresses", has_addresses).await?;
         let key = owner.post("/update_keys", json!({"name": "key"})).await.id();
         let operations = vec![
             (Name::parse(NS1)?, Operation::DeleteName),
