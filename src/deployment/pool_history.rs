@@ -7,6 +7,7 @@ use std::path::Path;
 use ordain_config::Settings;
 use ordain_config::files::pool_file::PoolSpec;
 use ordain_config::files::pool_text::is_secret_option;
+use ordain_domain::pool::Pool;
 use ordain_domain::pool::definition::Definition;
 use ordain_domain::service::problems::setup;
 use ordain_domain::time::Timestamp;
@@ -69,7 +70,7 @@ pub(super) async fn is_outdated(
     });
     let (applied, pool) = read.await?;
     // Without a pool file, Ordain itself updates a pool of native targets.
-    let by_operator = pool.filter(|pool| pool.has_secondaries());
+    let by_operator = pool.filter(Pool::has_secondaries);
     let own = definition(config, file, digest(spec));
     if !own.is_outdated(&applied, by_operator.and_then(|pool| pool.updated_at)) {
         return Ok(false);
