@@ -112,7 +112,9 @@ async fn writes_fail_within_seconds_while_the_standby_is_down() {
     let pair = Pair::start().await;
     let store = Store::open(&pair.url).await.unwrap();
     pair.standby.stop();
-    let (first, second, limit) = (zone("a.example."), zone("b.example."), Duration::from_secs(15));
+    let first = zone("a.example.");
+    let second = zone("b.example.");
+    let limit = Duration::from_secs(15);
     let outcome = timeout(limit, ensure(&store, &first)).await.unwrap();
     assert!(matches!(outcome, Err(StoreError::Unsettled { .. })), "{outcome:?}");
     let outcome = timeout(limit, ensure(&store, &second)).await.unwrap();

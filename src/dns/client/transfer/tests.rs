@@ -366,7 +366,9 @@ async fn master_without_ixfr_is_asked_for_axfr() {
 async fn transfer_leaves_from_the_name_servers_address_and_a_refusal_names_it() {
     const OWN: &str = "127.0.0.7";
     const SYSTEM: &str = "127.0.0.1";
-    let (accepts, refuses, closes) = (Some(ResponseCode::NoError), Some(ResponseCode::Refused), None);
+    let accepts = Some(ResponseCode::NoError);
+    let refuses = Some(ResponseCode::Refused);
+    let closes = None;
     let refusal =
         |sources: &str| Err(format!("the master answered Query Refused to a transfer from {sources}"));
     for (sources, connections, expected) in [

@@ -194,7 +194,7 @@ pub async fn unpublished(tx: &mut dyn Tx, gap: &Gap) -> Result<Vec<ZoneId>, Stor
     tx.rows(sql, args![gap.kept_mark]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// The entries that nobody has dismissed. The entry of a zone that has returned also closes when that zone is deleted.
+/// Selects the open entries. An entry is open until it is dismissed or, for a returned zone, until the zone is deleted.
 const OPEN: &str = "FROM recovered_zones r JOIN database_gaps g ON g.kept_mark = r.kept_mark WHERE NOT r.is_dismissed \
     AND (r.outcome <> 'returned' OR EXISTS (SELECT 1 FROM zones z WHERE z.id = r.zone_id AND z.deleted = '0'))";
 
