@@ -2,6 +2,8 @@
 //!
 //! Invariants:
 //! - The caller has locked the zone, so a newer serial than the zone's was never published from this database.
+//! - A server's version is passed only once this database has an entry for it. The worker has asked for that, but a
+//!   central on another primary may have answered.
 //! - A zone does not become ACTIVE by a report in which a server is ahead.
 //! - The version that passes such a server is no IXFR from any earlier one, whose serials may name other data there.
 
@@ -14,7 +16,7 @@ use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_store::repo::{pools, refreshes, serial_checks, versions, zone_problems, zones};
 use ordain_store::{StoreError, Tx};
 
-use super::newer_copies;
+use super::{newer_copies, saving};
 
 /// What the answers of a zone's name servers led to.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -51,6 +53,9 @@ pub(crate) async fn examine(
         let summary = format!("has serial {serial}, which is newer than any that was published");
         let problem = Problem { source: Source::Nameserver(id), summary, detail: None };
         zone_problems::put(tx, zone.id, &problem, now).await?;
+    }
+    if ahead.is_some() && saving::awaits_saving(tx, zone, answers).await? {
+        return Ok(Examined { is_ahead: true, wakes: false });
     }
     let wakes = apply(tx, zone, check, ahead.map_or(Cause::NotAhead(&served), Cause::Ahead), now).await?;
     Ok(Examined { is_ahead: ahead.is_some(), wakes })

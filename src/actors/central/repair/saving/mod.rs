@@ -24,6 +24,7 @@ use ordain_store::{StoreError, Tx};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+pub(super) use self::search::awaits_saving;
 use super::differences::is_stored;
 use super::name_servers::NameServers;
 

@@ -9,12 +9,14 @@ use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::serial::Serial;
 use ordain_domain::dns::zonefile::to_text;
 use ordain_domain::dnssec::newer_copy::NewerCopy;
-use ordain_domain::ids::ZoneId;
+use ordain_domain::ids::{NameserverId, ZoneId};
 use ordain_domain::page::Scope;
+use ordain_domain::pool::threshold::Answer;
 use ordain_domain::pool::{Nameserver, Pool};
 use ordain_domain::service::deposit::ZoneNote;
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::recovery::{Duty, Loss, duty};
+use ordain_domain::zone::serial_check::ahead_of;
 use ordain_domain::zone::task::TaskKind;
 use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_runtime::sync::spawn::spawn_boxed;
@@ -233,6 +235,23 @@ async fn is_namesake(tx: &mut dyn Tx, zone: &Zone, serial: Serial) -> Result<boo
         && !deleted.iter().any(|last| last.is_at_least(serial))
         && versions::find_any(tx, zone.id, serial).await?.is_none()
         && tasks::get(tx, TaskKind::Import, zone.id.uuid().into(), &Scope::AllProjects).await?.is_none())
+}
+
+/// True if the answers show a version that must be saved, and has no entry yet.
+pub(in crate::actors::central::repair) async fn awaits_saving(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    answers: &[(NameserverId, Answer)],
+) -> Result<bool, StoreError> {
+    let Some(pool) = pools::get(tx, zone.pool_id).await? else { return Ok(false) };
+    let copy_of = |(id, answer): &(NameserverId, Answer)| {
+        let server = pool.nameservers.iter().find(|server| server.id == *id)?.at.clone();
+        Some(NewerCopy { server, is_outside: false, serial: ahead_of(zone.serial, *answer)?, keys: None })
+    };
+    let copies = Vec::from_iter(answers.iter().filter_map(copy_of));
+    let Some(sighting) = reported(tx, zone.id, &copies).await? else { return Ok(false) };
+    let earlier = recovered_zones::sightings(tx, pool.id, &zone.name, sighting.serial).await?;
+    Ok(!earlier.is_settled && !earlier.is_unsaved)
 }
 
 async fn reported(tx: &mut dyn Tx, id: ZoneId, copies: &[NewerCopy]) -> Result<Option<Sighting>, StoreError> {
