@@ -5,12 +5,14 @@
 use coordinator::cluster::{Identity, Peer};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
+use ordain_domain::service::problems::setup::RAFT_FILES;
 use ordain_domain::suggestion::suggest;
 
 use super::operator::{MemberStatus, Overview};
 
-const LEAVE_OTHER_CLUSTER: &str =
-    "correct its [coordinator.raft] peers, stop it, empty its state_path and start it";
+fn leave_other_cluster_and(next: &str) -> String {
+    format!("correct its [coordinator.raft] peers, stop it, delete {RAFT_FILES} and start it; then {next}")
+}
 
 /// `peers` are those of the configuration.
 pub(super) fn of(overview: &Overview, peers: &[Peer]) -> Vec<Finding> {
@@ -43,7 +45,7 @@ fn no_leader(overview: &Overview) -> Option<Finding> {
     let fix = format!(
         "bring a majority back (`ordain cluster status` lists them); if they run, compare the [coordinator.raft] \
          secret and certificates of {seen_by} with theirs, and check its network. If a majority has lost its \
-         state_path, stop all members, empty the state_path of each, and start them"
+         state_path, stop each other member, delete {RAFT_FILES}, and start it"
     );
     Some(Finding::new(Check::Coordinator, problem, fix).about("leader"))
 }
@@ -57,7 +59,7 @@ fn silent_member(overview: &Overview, member: &MemberStatus) -> Finding {
     let (problem, fix) = match successor(overview, member) {
         Some((at, node)) if is_in_other_cluster(overview, node) => (
             format!("the node at {at}, in place of the Raft member {name}, belongs to another cluster"),
-            format!("{LEAVE_OTHER_CLUSTER}; then {}", replace(at)),
+            leave_other_cluster_and(&replace(at)),
         ),
         Some((at, _)) => (
             format!("the Raft member {name} has lost its state_path, and the new node at {at} does not vote"),
@@ -95,7 +97,7 @@ fn not_a_voter(overview: &Overview, address: &str) -> Option<Finding> {
             format!("run `{}`", suggest("ordain cluster promote {}", &[&argument(member, members.iter())])),
         ),
         None if is_in_other_cluster(overview, node) => {
-            ("belongs to another cluster", format!("{LEAVE_OTHER_CLUSTER}; then {admit}"))
+            ("belongs to another cluster", leave_other_cluster_and(&admit))
         }
         None => ("was removed from the cluster, or has not joined it", format!("stop it, or {admit}")),
     };

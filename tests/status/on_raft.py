@@ -136,7 +136,7 @@ def two_clusters(site: Cluster) -> Steps:
     restart_empty(site, name)
     fix = yield
     fix.says("producers do not share one coordinator")
-    fix.says("peers, stop it, empty its state_path and start it")
+    fix.says("peers, stop it, delete the files acknowledged")
     site.configure(name, before)
     restart_empty(site, name)
     replace_as_told(site, fix)
@@ -164,8 +164,13 @@ def no_majority(site: Cluster) -> Steps:
 def majority_lost(site: Cluster) -> Steps:
     restart_empty(site, *site.running("producer")[1:], how="kill")
     fix = yield
-    fix.says("stop all members, empty the state_path of each, and start them")
-    restart_empty(site, *site.running("producer"))
+    fix.says("stop each other member, delete the files acknowledged")
+    survivor = site.running("producer")[0]
+    site.stop(survivor)
+    for pattern in ("acknowledged", "log-*", "snapshot"):
+        for file in state(site, survivor).glob(pattern):
+            file.unlink()
+    site.start_unhealthy(survivor)
 
 
 def not_formed(site: Cluster) -> Steps:

@@ -7,6 +7,7 @@ use ::coordinator::cluster::{Call, Identity, Link as _, Peer, Request, Response}
 use futures::future::join_all;
 use ordain_config::{CoordinatorKind, Settings};
 use ordain_domain::service::problems::check::Check;
+use ordain_domain::service::problems::setup::RAFT_FILES;
 
 use super::{PROBE_TIMEOUT, Report, with_causes};
 use crate::deployment::operator::Operator;
@@ -37,7 +38,7 @@ pub(super) async fn check(settings: &Settings) -> Report {
         report.add(Report::problem(
             CHECK,
             "the peers belong to different clusters",
-            "use one list of [coordinator.raft] peers everywhere, and empty the state_path of the stray nodes",
+            format!("use one list of [coordinator.raft] peers everywhere; stop each stray node, and delete {RAFT_FILES}"),
         ));
     }
     match overview {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use ordain::internal::deployment::operator::{Operation, Operator, Overview};
 use ordain_config::Settings;
+use ordain_domain::service::problems::setup::RAFT_FILES;
 use tokio::time::{Instant, sleep};
 
 const TIME_LIMIT: Duration = Duration::from_secs(45);
@@ -77,8 +78,8 @@ async fn attempt(operator: &Operator, address: &str) -> anyhow::Result<Progress>
     let voters = Vec::from_iter(status.members.iter().filter(|member| member.voter));
     ensure!(
         2 * voters.iter().filter(|voter| answers(voter.node)).count() > voters.len(),
-        "no majority of the voters answers. If they are lost for good, stop Ordain on every host, empty its \
-         [coordinator] state_path, and start it again"
+        "no majority of the voters answers. If they are lost for good, first join all new hosts. Then stop Ordain on \
+         each old host, delete {RAFT_FILES}, and start it again"
     );
     let former_self = status.members.iter().find(|old| old.peer.name == peer.name && !answers(old.node));
     let operation = match (former_self, member) {

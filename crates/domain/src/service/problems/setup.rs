@@ -15,6 +15,9 @@ use crate::service::problems::finding::Finding;
 use crate::service::problems::{causes, differences};
 use crate::time::Timestamp;
 
+/// What makes a node forget its Raft cluster. The rest of that folder must stay: it has the ledger and the local copy.
+pub const RAFT_FILES: &str = "the files acknowledged, log-* and snapshot in its state_path";
+
 /// The name of a coordinator that serves only its own process.
 pub const SOLO: &str = "solo";
 /// Stands for the digest of a pool's definition that was not applied because it is outdated.
@@ -171,9 +174,9 @@ pub fn findings(
         found.push(Finding::new(
             Check::Coordinator,
             format!("producers do not share one coordinator, so several own the same shards: {hosts}"),
-            "stop a process that was started by mistake, such as `ordain serve` without --services. Otherwise set \
+            format!("stop a process that was started by mistake, such as `ordain serve` without --services. Otherwise set \
              [coordinator] kind = \"raft\" and the same [coordinator.raft] peers for all producers; if one has formed \
-             a Raft cluster of its own, also stop it, empty its state_path and start it",
+             a Raft cluster of its own, also stop it, delete {RAFT_FILES} and start it"),
         ));
     }
     found
