@@ -32,7 +32,7 @@ const REMOVED: &str =
 impl Assembly {
     /// Checks the age of the last backup, if backups are expected.
     pub(super) fn watch_backups(&self, store: &Store) {
-        let Some(max_age) = self.config.backup.max_age else { return };
+        let Some(max_age) = self.config.max_backup_age() else { return };
         let (clock, interval) = (self.dependencies.clock, self.check_interval());
         let task = Periodic::new("backup check", Cadence::exact(interval), store.clone(), move |store, _| {
             Box::pin(async move {

@@ -120,7 +120,17 @@ async fn gather(settings: &Settings) -> anyhow::Result<(Vec<Finding>, Details)> 
     let details =
         store.read(|tx| Box::pin(read_details(tx, reader))).await.context("cannot read the database")?;
     let findings = reader.read(&store, Clock::system().now()).await.context("cannot read the database")?;
-    Ok((findings, details))
+    Ok((findings, Details { backup_remark: backup_remark(settings), ..details }))
+}
+
+fn backup_remark(settings: &Settings) -> &'static str {
+    match settings.max_backup_age() {
+        Some(_) => {
+            "; `ordain db backup FOLDER` makes one, and ordain-db-backup.timer does so every night once it is enabled"
+        }
+        None if settings.backup.external => "; another program makes them",
+        None => "",
+    }
 }
 
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Store> {

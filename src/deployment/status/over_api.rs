@@ -86,6 +86,7 @@ impl Status {
             error_count,
             error_zones,
             last_backup,
+            backup_remark: "",
         };
         Ok(Self::new(shown.collect(), Some(details)))
     }

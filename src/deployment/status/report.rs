@@ -52,6 +52,9 @@ pub(super) struct Details {
     pub(super) error_count: u64,
     pub(super) error_zones: Vec<Zone>,
     pub(super) last_backup: Option<Backup>,
+    /// What this host's configuration says of backups that are not recorded. Empty over the API.
+    #[serde(skip)]
+    pub(super) backup_remark: &'static str,
 }
 
 #[derive(Debug, Serialize)]
@@ -144,6 +147,7 @@ impl Details {
             error_count: overview.error_count,
             error_zones: zones.map(|one| Zone { name: one.name.to_string(), reason: one.reason }).collect(),
             last_backup: backup.map(|last| Backup { at: last.at.to_text(), place: last.place }),
+            backup_remark: "",
         }
     }
 
@@ -182,7 +186,7 @@ impl Details {
         );
         lines.push(match &self.last_backup {
             Some(Backup { at, place }) => format!("Last backup: {at}, {place}"),
-            None => String::from("Last backup: none recorded"),
+            None => format!("Last backup: none recorded{}", self.backup_remark),
         });
         lines
     }
@@ -234,6 +238,7 @@ mod tests {
             error_count: 0,
             error_zones: Vec::new(),
             last_backup: None,
+            backup_remark: "",
         };
         let text = details.lines().join("\n");
         assert!(text.contains("(pool empty): not checked until the pool has a zone"), "{text}");
