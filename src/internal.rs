@@ -85,12 +85,14 @@ pub mod deployment {
 
     pub mod backups {
         pub use crate::deployment::backups::{
-            KeyChoice, RestoreOptions, accept_empty, detach, drill, export_copy, record_backup, restore,
+            KeyChoice, RestoreOptions, accept_empty, detach, drill, dump_postgres, export_copy,
+            record_backup, restore,
         };
+        pub use crate::deployment::deposit::backup::fetch_backup;
     }
 
     pub mod recovery {
-        pub use crate::deployment::recovery::commands::{Choice, Request, go_back, recover};
+        pub use crate::deployment::recovery::commands::{Choice, Request, recover};
     }
 
     pub mod cluster {

@@ -99,7 +99,7 @@ impl Archive {
     }
 }
 
-pub(super) fn open(file: &Path) -> anyhow::Result<Connection> {
+fn open(file: &Path) -> anyhow::Result<Connection> {
     Ok(Connection::open_with_flags(std::path::absolute(file)?, OpenFlags::SQLITE_OPEN_READ_ONLY)?)
 }
 

@@ -1,18 +1,17 @@
 //! `ordain db restore`, `db drill` and `db detach`.
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use ordain::internal::deployment::backups::{self, KeyChoice, RestoreOptions};
 use ordain::internal::deployment::open_store;
-use ordain::internal::deployment::recovery::go_back;
 use ordain_config::designate::Needs;
 use ordain_domain::auth::static_token::TokenHash;
 use ordain_domain::suggestion::suggest;
 
 use super::stop::Signals;
-use super::{Configured, archive, database_name};
+use super::{Configured, database_name};
 
 #[derive(Debug, Args)]
 pub(super) struct Restore {
@@ -72,14 +71,10 @@ fn print(line: &str) {
 
 impl Restore {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let (mut config, mut options) = (self.from.load()?, RestoreOptions::default());
+        let mut config = self.from.load()?;
+        let mut options = RestoreOptions::default();
         if let Some(url) = self.file.to_str().filter(|text| text.contains("://")) {
-            anyhow::ensure!(
-                matches!(self.dnssec_keys, Keys::Current) && !self.revoke_credentials && !self.ignore_secrets,
-                "--dnssec-keys, --revoke-credentials and --ignore-secrets are for a SQLite file; nothing was changed"
-            );
             database_name::print_argument("backup", url);
-            return super::run_in_system(async { Ok(go_back(&config, url, self.dry_run, &print).await?) });
         }
         super::state_folder::find(&mut config);
         options.dry_run = self.dry_run;
@@ -89,30 +84,26 @@ impl Restore {
             Keys::Backup => KeyChoice::Backup,
         };
         options.revokes_credentials = self.revoke_credentials;
-        super::run_in_system(async { Ok(backups::restore(&config, &self.file, options, &print).await?) })?;
-        if let Some(config_file) = self.from.toml_file() {
-            let token_file = config_file.with_file_name("admin.token");
-            if lacks_token(&self.file, &token_file).is_ok_and(|lacks| lacks || self.revoke_credentials) {
-                let command = suggest(
-                    "ordain token create NAME --project admin --roles admin --config {} > {}",
-                    &[&config_file.display(), &token_file.display()],
-                );
-                let cause = if self.revoke_credentials { "the restore revokes" } else { "the backup lacks" };
-                print(&format!(
-                    "warning: {cause} the token in {}; after the restore, replace it with `{command}`",
-                    token_file.display()
-                ));
-            }
-        }
-        Ok(())
+        options.expected_token = self.admin_token();
+        super::run_in_system(async { Ok(backups::restore(&config, &self.file, options, &print).await?) })
     }
-}
 
-/// A rebuilt server has an admin token that its earlier backups lack. Fails if the server has no such file.
-fn lacks_token(backup: &Path, token_file: &Path) -> anyhow::Result<bool> {
-    let hash = TokenHash::of(std::fs::read_to_string(token_file)?.trim());
-    let sql = "SELECT ?1 NOT IN (SELECT hash FROM static_tokens UNION ALL SELECT hash FROM api_tokens)";
-    Ok(archive::open(backup)?.query_row(sql, [hash.as_str()], |row| row.get(0))?)
+    /// This host's admin token, and the warning for its loss. A rebuilt host has one that earlier backups lack.
+    fn admin_token(&self) -> Option<(TokenHash, String)> {
+        let config_file = self.from.toml_file()?;
+        let token_file = config_file.with_file_name("admin.token");
+        let hash = TokenHash::of(std::fs::read_to_string(&token_file).ok()?.trim());
+        let command = suggest(
+            "ordain token create NAME --project admin --roles admin --config {} > {}",
+            &[&config_file.display(), &token_file.display()],
+        );
+        let cause = if self.revoke_credentials { "the restore revokes" } else { "the backup lacks" };
+        let file = token_file.display();
+        Some((
+            hash,
+            format!("warning: {cause} the token in {file}; after the restore, replace it with `{command}`"),
+        ))
+    }
 }
 
 impl Drill {

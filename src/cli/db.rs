@@ -26,9 +26,9 @@ pub(super) enum Db {
     Seal(Configured),
     /// Let processes start without a key of `[secrets] keys` that is lost or no longer used.
     ForgetKey(ForgetKey),
-    /// Write a consistent backup of a SQLite database, also while it is in use.
+    /// Write a consistent backup of the database, also while it is in use.
     Backup(Backup),
-    /// Go back to a backup on purpose. It replaces a stopped SQLite database, and marks a dump for PostgreSQL's exchange.
+    /// Replace the database by a backup, and keep the old one. Stop a server on SQLite first; a cluster keeps running.
     Restore(backups::Restore),
     /// Prove a backup: load every zone and open every secret of it. No name server or broker is contacted.
     Drill(backups::Drill),

@@ -10,16 +10,16 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::Args;
 use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
-use ordain::internal::deployment::backups::record_backup;
-use ordain_config::DatabaseUrl;
+use ordain::internal::deployment::backups::{dump_postgres, record_backup};
+use ordain_config::{DatabaseUrl, Settings};
 use ordain_runtime::clock::Clock;
-use ordain_store::backup_sqlite_with;
+use ordain_store::backup::Draft;
 
-use super::Configured;
-use super::archive::{Archive, open, open_checked};
+use super::archive::{Archive, open_checked};
+use super::{Configured, database_name};
 
 /// Sorts by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
@@ -35,7 +35,7 @@ pub(super) struct Backup {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
     /// Also store the configuration without its secrets key, and the files that it names, for `ordain init
-    /// --from-backup`.
+    /// --from-backup`. A first server also sends such a backup to its second server.
     #[arg(long)]
     archive: bool,
     #[command(flatten)]
@@ -45,19 +45,31 @@ pub(super) struct Backup {
 impl Backup {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let config = self.from.load()?;
-        let DatabaseUrl::SqliteFile(database) = &config.database.url else {
-            bail!("[database] url is not a SQLite file; back up PostgreSQL with pg_dump");
-        };
+        ensure!(
+            config.database.url != DatabaseUrl::SqliteMemory,
+            "[database] url names a database in memory"
+        );
         let mut archive = None;
         if self.archive {
             let file =
                 self.from.toml_file().context("--archive needs a configuration file; pass --config")?;
             archive = Some(Archive::collect(&file, &config)?);
         }
-        let (source, target) = (database.display(), self.file.display());
-        let place = self.write(database, archive.as_ref());
-        let place = place.with_context(|| format!("failed to back up {source} to {target}"))?;
-        if let Err(error) = super::run_in_system(async { Ok(record_backup(&config, &place).await?) }) {
+        let written = match self.file.as_os_str() == "-" {
+            true => self.to_stdout(&config, archive.as_ref()).map(|()| None),
+            false => self.to_file(&config, archive.as_ref()).map(Some),
+        };
+        let source = database_name::of(&config.database.url);
+        let file =
+            written.with_context(|| format!("failed to back up {source} to {}", self.file.display()))?;
+        let place =
+            file.as_ref().map_or_else(|| String::from("standard output"), |file| file.display().to_string());
+        // Only an archive can rebuild a server, so no other backup replaces the one on the second server.
+        let sent = file.as_deref().filter(|_| self.archive);
+        let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
+        if let Err(error) =
+            super::run_in_system(async { Ok(record_backup(&config, &place, sent, &print).await?) })
+        {
             super::warn(format_args!(
                 "the backup is complete, but `ordain status` will not show it: {error}"
             ));
@@ -65,39 +77,62 @@ impl Backup {
         Ok(())
     }
 
-    /// Returns where the backup is.
-    fn write(&self, database: &Path, archive: Option<&Archive>) -> anyhow::Result<String> {
-        if self.file.as_os_str() == "-" {
-            ensure!(self.keep.is_none(), "--keep needs a folder");
-            ensure!(!io::stdout().is_terminal(), "standard output is a terminal; redirect it");
-            to_stdout(database, archive)?;
-            expect_complete(archive)?;
-            return Ok(String::from("standard output"));
+    /// Returns the backup's absolute path.
+    fn to_file(&self, config: &Settings, archive: Option<&Archive>) -> anyhow::Result<PathBuf> {
+        let services_own = match &config.database.url {
+            DatabaseUrl::SqliteFile(database) => Some(database),
+            _ => config.coordinator.state_path.as_ref(),
+        };
+        if let Some(path) = services_own {
+            become_owner(path, &self.file).context("cannot act as the service's user")?;
         }
-        become_owner(database, &self.file).context("cannot act as the owner of the database")?;
-        let (mut file, mut prefix) = (self.file.clone(), String::new());
-        if self.keep.is_some() || self.file.is_dir() {
-            prefix = name_prefix(database)?;
+        let is_folder = self.keep.is_some() || self.file.is_dir();
+        let draft = if is_folder {
             DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
                 .create(&self.file)
                 .context("cannot create that folder")?;
+            Draft::in_folder(&self.file)?
+        } else {
+            Draft::for_file(&self.file)?
+        };
+        fill(&draft, config, archive)?;
+        let prefix = name_prefix(&draft)?;
+        let mut file = self.file.clone();
+        if is_folder {
             let now = jiff::Timestamp::from_microsecond(Clock::system().now().micros())?;
             file.push(format!("{prefix}{}.db", now.strftime(TIME_FORMAT)));
         }
-        snapshot(database, &file, archive)?;
-        super::print_stdout(format_args!("{} backed up to {}\n", database.display(), file.display()))?;
+        draft.finish(&file)?;
+        let source = database_name::of(&config.database.url);
+        super::print_stdout(format_args!("{source} backed up to {}\n", file.display()))?;
         expect_complete(archive)?;
         if let Some(keep) = self.keep {
             rotate(&self.file, &prefix, &file, keep.into()).context("cannot delete the old backups")?;
         }
-        Ok(std::path::absolute(&file)?.display().to_string())
+        Ok(std::path::absolute(&file)?)
+    }
+
+    /// Unlike for other output, a closed pipe is a failure, because the backup is then incomplete.
+    fn to_stdout(&self, config: &Settings, archive: Option<&Archive>) -> anyhow::Result<()> {
+        ensure!(self.keep.is_none(), "--keep needs a folder");
+        ensure!(!io::stdout().is_terminal(), "standard output is a terminal; redirect it");
+        let draft = Draft::in_folder(&std::env::temp_dir())?;
+        fill(&draft, config, archive)?;
+        let mut backup = File::open(draft.path())?;
+        // The file is deleted now and read through its open handle, so that an interrupted copy leaves nothing behind.
+        drop(draft);
+        let mut output = io::stdout().lock();
+        io::copy(&mut backup, &mut output)?;
+        output.flush()?;
+        expect_complete(archive)
     }
 }
 
 /// If root backs up into the service's data directory, the process goes on as the service's user, whose own backups
 /// could not use a folder of root's. A link that this user has planted is then followed without root's rights.
+/// `database` is the SQLite file or the state folder, which lie in that directory.
 fn become_owner(database: &Path, target: &Path) -> io::Result<()> {
     let (database, target) = (std::path::absolute(database)?, std::path::absolute(target)?);
     let folder = database.parent().unwrap_or(&database);
@@ -114,8 +149,15 @@ fn become_owner(database: &Path, target: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn snapshot(database: &Path, file: &Path, archive: Option<&Archive>) -> io::Result<()> {
-    backup_sqlite_with(database, file, &|backup| archive.map_or(Ok(()), |archive| archive.store(backup)))
+fn fill(draft: &Draft, config: &Settings, archive: Option<&Archive>) -> anyhow::Result<()> {
+    match &config.database.url {
+        DatabaseUrl::SqliteFile(database) => draft.copy_sqlite(database)?,
+        _ => super::run_in_system(async { Ok(dump_postgres(config, draft).await?) })?,
+    }
+    if let Some(archive) = archive {
+        archive.store(&draft.connect()?)?;
+    }
+    Ok(())
 }
 
 fn expect_complete(archive: Option<&Archive>) -> anyhow::Result<()> {
@@ -124,25 +166,10 @@ fn expect_complete(archive: Option<&Archive>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes a backup to standard output. Unlike for other output, a closed pipe is a failure, because the backup is then
-/// incomplete.
-fn to_stdout(database: &Path, archive: Option<&Archive>) -> io::Result<()> {
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("backup.db");
-    snapshot(database, &file, archive)?;
-    let mut backup = File::open(&file)?;
-    // The file is deleted now and read through its open handle, so that an interrupted copy leaves nothing behind.
-    folder.close()?;
-    let mut output = io::stdout().lock();
-    io::copy(&mut backup, &mut output)?;
-    output.flush()
-}
-
 /// The start of the names of this database's backups. It contains the database's id, so that rotation by another
 /// server, or by a new and empty database, does not delete them.
-fn name_prefix(database: &Path) -> anyhow::Result<String> {
-    let sql = "SELECT coalesce((SELECT database_id FROM deployment), 'unused')";
-    let id: String = open(database)?.query_row(sql, [], |row| row.get(0))?;
+fn name_prefix(draft: &Draft) -> anyhow::Result<String> {
+    let id = draft.database_id()?.unwrap_or_else(|| String::from("unused"));
     Ok(format!("ordain-{}-", id.chars().filter(char::is_ascii_alphanumeric).take(8).collect::<String>()))
 }
 

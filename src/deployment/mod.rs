@@ -13,7 +13,7 @@ pub(crate) mod cluster;
 mod comparison;
 pub(crate) mod connect;
 pub(crate) mod controls;
-mod deposit;
+pub(crate) mod deposit;
 pub(crate) mod doctor;
 pub(crate) mod ephemeral;
 mod error;

@@ -6,7 +6,7 @@
 //! - `read` sees a single snapshot.
 #![allow(rustdoc::private_intra_doc_links, reason = "this crate is internal, so its readers have the source")]
 
-mod backup;
+pub mod backup;
 pub mod bulk;
 mod connections;
 pub mod contents;
@@ -53,7 +53,7 @@ use rand::RngExt as _;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-pub use self::backup::{backup_sqlite, backup_sqlite_with};
+pub use self::backup::backup_sqlite;
 pub use self::connections::Connections;
 use self::disk_full::DiskFull;
 pub use self::disk_full::is_disk_full;

@@ -100,6 +100,23 @@ pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<
     token.map_or(Ok(()), |token| claim(connection, token))
 }
 
+/// Creates the schema of `version` in an empty SQLite database.
+pub(super) fn sqlite_up_to(connection: &mut Connection, version: u32) -> Result<(), StoreError> {
+    let runner = up_to(sqlite_runner(), version)?;
+    runner.run(connection).map(drop).map_err(|error| migration_error(&error))
+}
+
+/// Creates the schema of `version` where PostgreSQL has none.
+pub(super) async fn postgres_up_to(client: &mut Client, version: u32) -> Result<(), StoreError> {
+    let runner = up_to(postgres_runner(), version)?;
+    runner.run_async(client).await.map(drop).map_err(|error| migration_error(&error))
+}
+
+fn up_to(runner: Result<Runner, refinery_core::Error>, version: u32) -> Result<Runner, StoreError> {
+    let runner = runner.map_err(|error| migration_error(&error))?;
+    Ok(runner.set_grouped(true).set_target(Target::Version(version.cast_signed())))
+}
+
 /// Finds a migration that an earlier release committed without its history row: the schema is exactly that of the
 /// version after the last recorded one. Objects whose names no migration uses, such as an operator's index, are ignored.
 fn unrecorded_migration(connection: &Connection) -> Result<Option<i32>, rusqlite::Error> {

@@ -6,7 +6,7 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 /// The files that SQLite keeps beside a database.
 const SIDE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
+const PG_DUMP_SIGNATURE: &[u8] = b"PGDMP";
 
 pub(super) fn other(error: &rusqlite::Error) -> io::Error {
     io::Error::other(error.to_string())
@@ -31,7 +32,14 @@ fn is_damage(error: &rusqlite::Error) -> bool {
 
 /// Returns an error unless the file is a whole and undamaged SQLite database.
 pub fn check(file: &Path) -> io::Result<()> {
-    let size = File::open(file)?.metadata()?.len();
+    let mut start = Vec::new();
+    File::open(file)?.take(PG_DUMP_SIGNATURE.len() as u64).read_to_end(&mut start)?;
+    if start == PG_DUMP_SIGNATURE {
+        return Err(io::Error::other(
+            "`pg_dump` has made it; load it into a new database with `pg_restore`, and pass that database's URL",
+        ));
+    }
+    let size = file.metadata()?.len();
     let read = || {
         let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
         let page_size: u32 = connection.query_row("PRAGMA page_size", [], |row| row.get(0))?;
@@ -52,7 +60,7 @@ pub fn check(file: &Path) -> io::Result<()> {
 pub struct Unused {
     path: PathBuf,
     /// `None` if the database is missing or damaged.
-    pub(super) connection: Option<Connection>,
+    connection: Option<Connection>,
 }
 
 impl Unused {

@@ -45,9 +45,9 @@ impl Key {
     }
 
     /// Returns the stored form of a text.
-    pub(crate) fn encrypt(&self, context: &str, text: &str) -> Result<String, StoreError> {
+    pub(crate) fn encrypt(&self, context: &str, text: impl AsRef<[u8]>) -> Result<String, StoreError> {
         let nonce: [u8; NONCE_LEN] = rand::random();
-        let mut data = text.as_bytes().to_vec();
+        let mut data = text.as_ref().to_vec();
         self.key
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(context), &mut data)
             .map_err(|_| StoreError::corrupt(context, "failed to encrypt secret"))?;
@@ -61,10 +61,14 @@ impl Key {
     }
 
     fn decrypt(&self, context: &str, data: &[u8]) -> Option<String> {
+        String::from_utf8(self.decrypt_bytes(context, data)?).ok()
+    }
+
+    fn decrypt_bytes(&self, context: &str, data: &[u8]) -> Option<Vec<u8>> {
         let (nonce, cipher) = data.split_at_checked(NONCE_LEN)?;
         let (nonce, mut cipher) = (Nonce::try_assume_unique_for_key(nonce).ok()?, cipher.to_vec());
         let text = self.key.open_in_place(nonce, Aad::from(context), &mut cipher).ok()?;
-        String::from_utf8(text.to_vec()).ok()
+        Some(text.to_vec())
     }
 }
 
@@ -151,6 +155,24 @@ impl Vault {
     #[must_use]
     pub fn open_encrypted(&self, context: &str, stored: &str) -> Option<String> {
         self.open(context, stored).ok().filter(|_| stored.starts_with(SEALED))
+    }
+
+    /// Encrypts data for another machine.
+    ///
+    /// # Errors
+    /// If there is no key.
+    pub fn seal_bytes(&self, context: &str, data: &[u8]) -> Result<String, StoreError> {
+        self.keys
+            .first()
+            .ok_or_else(|| StoreError::corrupt(context, "[secrets] keys is empty"))?
+            .encrypt(context, data)
+    }
+
+    /// Decrypts what [`Self::seal_bytes`] has returned.
+    #[must_use]
+    pub fn open_bytes(&self, context: &str, stored: &str) -> Option<Vec<u8>> {
+        let (_, data) = parse(stored)?;
+        self.keys.iter().find_map(|key| key.decrypt_bytes(context, &data))
     }
 
     /// Like [`Self::open`], but returns a placeholder on failure, so that only operations that need the secret fail.

@@ -112,7 +112,7 @@ impl ConfigFile {
         Ok(())
     }
 
-    pub(super) fn remove_section(&mut self, name: &str) {
+    fn remove_section(&mut self, name: &str) {
         self.0.remove(name);
     }
 

@@ -8,9 +8,12 @@ use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ordain_domain::auth::static_token::SecretToken;
+use ordain_domain::ids::TargetId;
+use ordain_domain::pool::Target;
 use serde::{Deserialize, Serialize};
 
 use super::Setup;
+use super::add_server::host_port;
 
 /// A changed format needs another prefix.
 const PREFIX: &str = "ordain-join-1:";
@@ -59,6 +62,23 @@ impl JoinCode {
             takes_any_master: true,
         };
         Ok((code, certified.signing_key.serialize_pem()))
+    }
+
+    /// The server as a pool's target, for requests to its API before there is a pool.
+    pub(super) fn target(&self) -> Target {
+        let options = [
+            ("endpoint", format!("https://{}", self.api)),
+            ("auth_token", self.token.clone()),
+            ("ca_pem", self.certificate.clone()),
+        ];
+        Target {
+            id: TargetId::random(),
+            driver: String::from("designate"),
+            description: None,
+            masters: vec![host_port(self.primary)],
+            options: options.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+            tsigkey_id: None,
+        }
     }
 
     pub(super) fn encode(&self) -> anyhow::Result<String> {

@@ -51,10 +51,14 @@ use super::config_file::ConfigFile;
 const PACKAGE_CONFIG: &str = "/etc/ordain/ordain.toml";
 const API_PORT: u16 = 9001;
 const HEALTH_PORT: u16 = 9002;
+/// A rebuild takes these from the backup.
+const REBUILD_CONFLICTS: [&str; 7] =
+    ["name_servers", "secondary_of", "dns", "api", "health", "tls_cert", "resolvers"];
 
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("in_cluster").args(["cluster", "join"]).conflicts_with_all(["secondary_of", "from_backup"])))]
-#[command(group(ArgGroup::new("with_files").args(["from_backup", "join"])))]
+#[command(group(ArgGroup::new("in_cluster").args(["cluster", "join"]).conflicts_with_all(["secondary_of", "rebuild"])))]
+#[command(group(ArgGroup::new("with_files").args(["from_backup", "from_second_server", "join"])))]
+#[command(group(ArgGroup::new("rebuild").args(["from_backup", "from_second_server"]).conflicts_with_all(REBUILD_CONFLICTS)))]
 pub(super) struct Init {
     /// A name server's name and public addresses, such as ns1.example.org=192.0.2.53,2001:db8::53; repeatable. The
     /// first is this host, except with --cluster. Without the option, a terminal is asked.
@@ -103,7 +107,6 @@ pub(super) struct Init {
     health: Option<SocketAddr>,
     /// A recursive resolver for the checks of delegations; repeatable. Defaults to those of /etc/resolv.conf.
     #[arg(long = "resolver", value_name = "ADDRESS[:PORT]", value_parser = name_server::dns_address)]
-    #[arg(conflicts_with = "from_backup")]
     resolvers: Vec<SocketAddr>,
     /// PEM certificate chain, with which the API accepts only TLS.
     #[arg(long, value_name = "FILE", requires = "tls_key", conflicts_with = "secondary_of")]
@@ -113,16 +116,19 @@ pub(super) struct Init {
     tls_key: Option<PathBuf>,
     /// Set up a lost server again from a backup with --archive. Reads its secrets key from standard input.
     #[arg(long, value_name = "FILE")]
-    #[arg(conflicts_with_all = ["name_servers", "secondary_of", "dns", "api", "health", "tls_cert"])]
     from_backup: Option<PathBuf>,
+    /// Like --from-backup, with the backup that the second server keeps. Reads that server's join code from standard
+    /// input, and then the secrets key.
+    #[arg(long)]
+    from_second_server: bool,
     /// Also create those files of the backup or join file that lie outside the configuration's folder, if they are missing.
     #[arg(long, requires = "with_files")]
     outside_files: bool,
     /// Go on even if the key does not open all secrets of the backup.
-    #[arg(long, requires = "from_backup")]
+    #[arg(long, requires = "rebuild")]
     ignore_secrets: bool,
     /// Revoke the backup's credentials, as `ordain db restore` does with this option.
-    #[arg(long, requires = "from_backup")]
+    #[arg(long, requires = "rebuild")]
     revoke_credentials: bool,
 }
 
@@ -160,23 +166,25 @@ impl Init {
         // This comes before the questions.
         self.expect_new_server()?;
         // A second server holds only copies.
-        let has_backup_timer =
-            self.is_packaged() && self.secondary_of.is_none() && systemd::has_backup_timer();
+        let has_backup_timer = self.has_backup_timer() && self.secondary_of.is_none();
         let mut summary = if let Some(backup) = &self.from_backup {
-            rebuild::run(&self, backup)?
+            rebuild::from_file(&self, backup)?
+        } else if self.from_second_server {
+            rebuild::from_second_server(&self)?
         } else {
             let setup = self.to_setup(self.name_servers()?, has_backup_timer)?;
             listeners::check(&setup.dns, &[("--api", setup.api), ("--health", setup.health)])?;
             setup.write()?
         };
-        if has_backup_timer {
-            match systemd::run_on(systemd::BACKUP_TIMER, &["enable"]) {
-                Ok(()) => summary += summary::BACKUPS,
-                Err(error) => super::warn(format_args!("no backups are scheduled: {error:#}")),
-            }
+        if has_backup_timer && systemd::enable_backups() {
+            summary += summary::BACKUPS;
         }
         super::print_stdout(summary)?;
         self.start_or_say_how()
+    }
+
+    fn has_backup_timer(&self) -> bool {
+        self.is_packaged() && systemd::has_backup_timer()
     }
 
     fn is_packaged(&self) -> bool {

@@ -1,26 +1,57 @@
-//! `ordain init --from-backup`: sets up a lost server again, from an archive and its secrets key.
+//! `ordain init --from-backup` and `--from-second-server`: sets up a lost server again, from an archive and its key.
 //!
 //! Invariants:
 //! - The backup and the key are checked on a private copy before any file is created, and no file is replaced.
 //! - The service's user wrote the archive, so it alone cannot make root create files outside the two folders.
 
 use std::cell::RefCell;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use ordain::internal::deployment::backups::{RestoreOptions, restore};
+use ordain::internal::deployment::backups::{RestoreOptions, fetch_backup, restore};
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_domain::auth::static_token::SecretToken;
 use ordain_domain::suggestion::suggest;
 
 use super::files::{Access, NewFiles};
+use super::join_code::JoinCode;
 use super::name_server::LocalAddresses;
 use super::{Init, database, edit, prompt};
 use crate::cli::config_file::ConfigFile;
 use crate::cli::{archive, run_in_system, warn};
 
+const KEY_QUESTION: &str = "Secrets key of the lost server: ";
+
+/// An archive on this machine.
+struct Source<'a> {
+    file: &'a Path,
+    /// Where it was fetched from, if it was.
+    origin: Option<String>,
+    /// The secrets keys, if they were asked for already.
+    keys: Option<Vec<String>>,
+}
+
+pub(super) fn from_file(init: &Init, file: &Path) -> anyhow::Result<String> {
+    run(init, Source { file, origin: None, keys: None })
+}
+
+pub(super) fn from_second_server(init: &Init) -> anyhow::Result<String> {
+    let code = JoinCode::decode(&prompt("Join code, from /etc/ordain/join-code on the second server: ")?)?;
+    let keys = keys(&prompt(KEY_QUESTION)?);
+    let with_keys = ConfigFile::parse(&archive::with_keys("", &keys)?)?.settings()?;
+    let folder = database::private_folder()?;
+    let file = folder.path().join("backup.db");
+    let made_at = run_in_system(fetch_backup(&with_keys, &code.target(), File::create_new(&file)?))
+        .with_context(|| format!("cannot fetch the backup from the second server at {}", code.api))?;
+    let origin = format!("the second server's backup of {}", made_at.to_text());
+    let fetched = format!("Fetched {origin}.\n");
+    Ok(fetched + &run(init, Source { file: &file, origin: Some(origin), keys: Some(keys) })?)
+}
+
 /// Creates the files. Returns the text for the operator.
-pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
+fn run(init: &Init, source: Source<'_>) -> anyhow::Result<String> {
+    let backup = source.file;
     let (own, mut others) =
         archive::read(backup).with_context(|| format!("cannot use the backup {}", backup.display()))?;
     ensure!(own.path == init.config, "the backup's configuration is {:?}; pass that as --config", own.path);
@@ -37,17 +68,24 @@ pub(super) fn run(init: &Init, backup: &Path) -> anyhow::Result<String> {
     );
 
     let text = String::from_utf8(own.content).context("the backup's configuration is not UTF-8")?;
-    let text = archive::with_keys(&text, &keys(&prompt("Secrets key of the lost server: ")?))?;
+    let keys = match source.keys {
+        Some(keys) => keys,
+        None => keys(&prompt(KEY_QUESTION)?),
+    };
+    let text = archive::with_keys(&text, &keys)?;
     let config = ConfigFile::parse(&text)?.settings()?;
     let file = match &config.database.url {
         DatabaseUrl::SqliteFile(file) if file.parent() == Some(init.data_dir.as_path()) => file.clone(),
+        DatabaseUrl::Postgres(_) => anyhow::bail!(
+            "that is a backup of PostgreSQL; rebuild a host with --join, and its database with `ordain db restore`"
+        ),
         other => {
             let name = crate::cli::database_name::of(other);
             anyhow::bail!("the backup's database is {name:?}; pass its folder as --data-dir")
         }
     };
     let (token, token_file) = (SecretToken::of(rand::random()), init.config.with_file_name("admin.token"));
-    let (content, recovered) = restored(&config, backup, &others, init, &token)?;
+    let (content, recovered) = restored(&config, backup, source.origin, &others, init, &token)?;
 
     let mut files = NewFiles::new(&init.data_dir);
     files.add(file, content, Access::ServiceOwns);
@@ -102,6 +140,7 @@ fn keys(line: &str) -> Vec<String> {
 fn restored(
     config: &Settings,
     backup: &Path,
+    origin: Option<String>,
     files: &[archive::Entry],
     init: &Init,
     token: &SecretToken,
@@ -110,6 +149,7 @@ fn restored(
     let (draft, mut config, mut options) =
         (folder.path().join("draft.db"), config.clone(), RestoreOptions::default());
     config.database.url = DatabaseUrl::SqliteFile(draft.clone());
+    options.origin = origin;
     options.ignores_secrets = init.ignore_secrets;
     options.revokes_credentials = init.revoke_credentials;
     options.pending_files = files.iter().map(|file| (file.path.clone(), file.content.clone())).collect();

@@ -9,7 +9,11 @@ use ordain_domain::suggestion::suggest;
 use super::Setup;
 use super::name_server::{NameServer, from_here};
 
-pub(super) const BACKUPS: &str = "ordain-db-backup.timer writes a daily backup to /var/lib/ordain/backups. Copy those to another machine.\n\n";
+pub(super) const BACKUPS: &str = "ordain-db-backup.timer writes a daily backup to /var/lib/ordain/backups, and a second server keeps the newest. Without one, copy them to another machine.\n\n";
+pub(super) const CLUSTER_BACKUPS: &str =
+    "ordain-db-backup.timer writes a daily backup of the cluster to /var/lib/ordain/backups.\n\n";
+pub(super) const NO_BACKUPS: &str =
+    "No backups are scheduled here: run `ordain db backup FOLDER --keep 14` every night.\n\n";
 
 pub(super) const UNENCRYPTED: &str = "tokens will cross the network unencrypted: the API has no --tls-cert";
 

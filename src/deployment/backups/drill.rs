@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use futures::future::LocalBoxFuture;
-use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_config::Settings;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::visibility::ALL_POOLS;
 use ordain_domain::zone::count_text;
@@ -18,9 +18,9 @@ use ordain_store::repo::published::{self, PublishedSet};
 use ordain_store::repo::{pools, zones};
 use ordain_store::{Store, StoreError, Tx, key_check};
 
-use super::{BackupError, Print, PrivateCopy};
+use super::{BackupError, Print, PrivateCopy, open_url};
 use crate::actors::mdns::MdnsService;
-use crate::deployment::{StartError, open_store};
+use crate::deployment::StartError;
 use crate::dns::server::Server;
 use crate::dns::zone::RrSet;
 
@@ -42,7 +42,7 @@ impl Drill {
     }
 }
 
-/// Reads every zone and secret of `source`, which is a SQLite file or the URL of a PostgreSQL database.
+/// Reads every zone and secret of `source`, which is a backup file or the URL of a PostgreSQL database.
 ///
 /// # Errors
 /// If the backup cannot be opened, or `listen` is not a free loopback address.
@@ -93,18 +93,13 @@ async fn open(config: &Settings, source: &str) -> Result<(Store, Option<PrivateC
         let copy = PrivateCopy::of(config, Path::new(source), &std::env::temp_dir()).await?;
         return Ok((copy.store.clone(), Some(copy)));
     }
-    if let Some(problem) = Store::url_problem(source) {
-        return Err(BackupError::Refused(format!("invalid URL: {problem}")));
-    }
-    let mut config = config.clone();
-    config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(source.to_owned()));
-    let store = open_store(&config).await?;
+    let store = open_url(config, source).await?;
     store.expect_schema().await.map_err(schema_error)?;
     Ok((store, None))
 }
 
 /// The store's own advice for an old schema would migrate the configured database, which is not the drill's.
-pub(in crate::deployment) fn schema_error(error: StoreError) -> BackupError {
+fn schema_error(error: StoreError) -> BackupError {
     match error {
         StoreError::Behind { found: 0, .. } => BackupError::Refused(String::from(
             "the database is empty: load the dump with `pg_restore`, and do not run `ordain db migrate` before",

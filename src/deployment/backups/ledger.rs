@@ -17,10 +17,9 @@ use ordain_store::repo::admin::deployment;
 use ordain_store::repo::ledger::states::Signing;
 use ordain_store::repo::ledger::{self, BATCH_SIZE, Fact};
 use ordain_store::repo::{identity, recovery, zones};
-use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, Tx};
 
-use super::{BackupError, KeyChoice, Print, PrivateCopy};
+use super::{BackupError, KeyChoice, Print};
 use crate::actors::central::ledger::{Applied, enforce};
 use crate::deployment::deposit::Deposit;
 use crate::deployment::ledger::{LedgerError, LedgerFile};
@@ -38,7 +37,7 @@ pub(super) struct Survivors {
 
 pub(super) async fn read(
     config: &Settings,
-    database: &Unused,
+    replaced: Option<&Store>,
     backup: &Store,
     deposit: &Deposit,
     print: Print<'_>,
@@ -46,16 +45,16 @@ pub(super) async fn read(
     let (_, mut deployment) = backup.read(|tx| Box::pin(ledger::newest(tx))).await?;
     let mut found = Vec::new();
     let mut is_whole = false;
-    if let Some(replaced) = PrivateCopy::of_unused(config, database).await? {
-        let (_, id) = replaced.store.read(|tx| Box::pin(ledger::newest(tx))).await?;
+    if let Some(replaced) = replaced {
+        let (_, id) = replaced.read(|tx| Box::pin(ledger::newest(tx))).await?;
         // The backup of an early release has no id.
         deployment = deployment.or_else(|| id.clone());
         if id == deployment {
-            found = replaced.store.read(|tx| Box::pin(load_all(tx))).await?;
+            found = replaced.read(|tx| Box::pin(load_all(tx))).await?;
             let remembered = ServedDatabase::load(config).remembered;
             let own_mark = if id == Some(remembered.deployment) { remembered.mark } else { 0 };
             let head = Head { mark: deposit.head.mark.max(own_mark), ..deposit.head };
-            is_whole = replaced.store.read(|tx| Box::pin(has_all(tx, head))).await?;
+            is_whole = replaced.read(|tx| Box::pin(has_all(tx, head))).await?;
         }
     }
     if let (Some(folder), Some(deployment)) = (served_database::state_folder(config), deployment) {

@@ -1,5 +1,5 @@
-//! The commands for a backup or a copy of the database: `ordain db restore`, `db drill`, `db detach`,
-//! `db accept-empty` and `db export-copy`.
+//! The commands for a backup or a copy of the database: `ordain db backup`, `db restore`, `db drill`,
+//! `db detach`, `db accept-empty` and `db export-copy`.
 
 mod accept_empty;
 mod detach;
@@ -9,10 +9,13 @@ mod ledger;
 mod record;
 mod restore;
 
+use std::fs::Permissions;
 use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use ordain_config::{DatabaseUrl, Settings};
+use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_store::backup::{BackupFailure, Dump};
 use ordain_store::sqlite_file::Unused;
 use ordain_store::{Store, StoreError, backup_sqlite, sqlite_file};
 use tempfile::TempDir;
@@ -21,11 +24,10 @@ use thiserror::Error;
 pub use self::accept_empty::accept_empty;
 pub use self::detach::detach;
 pub use self::drill::drill;
-pub(super) use self::drill::schema_error;
 pub use self::export_copy::export_copy;
-pub use self::record::record_backup;
+pub use self::record::{dump_postgres, record_backup};
+pub(super) use self::restore::report::{print_credentials, revoke_all};
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
-pub(super) use self::restore::{print_credentials, revoke_all};
 use super::{StartError, open_store};
 
 /// Receives the lines that a command prints.
@@ -47,6 +49,30 @@ pub enum BackupError {
 /// Describes a failure of an operation on a file, such as "read".
 fn failed<'a>(operation: &'a str, path: &'a Path) -> impl Fn(io::Error) -> BackupError + 'a {
     move |error| BackupError::Refused(format!("cannot {operation} {}: {error}", path.display()))
+}
+
+/// Like [`failed`], where the database can fail too.
+fn failed_with<'a>(operation: &'a str, path: &'a Path) -> impl Fn(BackupFailure) -> BackupError + 'a {
+    move |failure| match failure {
+        BackupFailure::File(error) => failed(operation, path)(error),
+        BackupFailure::Database(error) => error.into(),
+    }
+}
+
+/// Checks a backup file. Returns `None` if it is not one of PostgreSQL.
+fn open_dump(file: &Path) -> Result<Option<Dump>, BackupError> {
+    sqlite_file::check(file).map_err(failed("use the backup", file))?;
+    Dump::open(file).map_err(failed_with("use the backup", file))
+}
+
+/// Opens a PostgreSQL database other than the configured one.
+async fn open_url(config: &Settings, url: &str) -> Result<Store, BackupError> {
+    if let Some(problem) = Store::url_problem(url) {
+        return Err(BackupError::Refused(format!("invalid URL: {problem}")));
+    }
+    let mut config = config.clone();
+    config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(url.to_owned()));
+    Ok(open_store(&config).await?)
 }
 
 /// A checked copy of a backup file with the current schema, which is deleted when this is dropped.
@@ -75,9 +101,13 @@ impl PrivateCopy {
 
     /// Copies `file` to a new folder in `parent`.
     async fn of(config: &Settings, file: &Path, parent: &Path) -> Result<Self, BackupError> {
-        sqlite_file::check(file).map_err(failed("use the backup", file))?;
+        let dump = open_dump(file)?;
         let folder = Self::new_folder(parent)?;
-        backup_sqlite(file, &folder.path().join(Self::FILE)).map_err(failed("copy", file))?;
+        let target = folder.path().join(Self::FILE);
+        match dump {
+            Some(dump) => dump.write_sqlite(&target).map_err(failed_with("use the backup", file))?,
+            None => backup_sqlite(file, &target).map_err(failed("copy", file))?,
+        }
         let copy = Self::open(config, folder).await?;
         copy.ok_or_else(|| BackupError::Refused(format!("{} is not a database of Ordain", file.display())))
     }
@@ -96,7 +126,11 @@ impl PrivateCopy {
     }
 
     fn new_folder(parent: &Path) -> Result<TempDir, BackupError> {
-        tempfile::Builder::new().prefix(Self::PREFIX).tempdir_in(parent).map_err(failed("write to", parent))
+        tempfile::Builder::new()
+            .prefix(Self::PREFIX)
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(parent)
+            .map_err(failed("write to", parent))
     }
 
     /// Opens and migrates the copy in `folder`. `None` if it lacks Ordain's schema.

@@ -5,6 +5,7 @@
 //! Invariant: what a second server returns enters the database only if this deployment has encrypted it, under the same
 //! name.
 
+pub(crate) mod backup;
 mod sender;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
-//! `ordain db recover`, and `ordain db restore` on PostgreSQL: where a person decides about a recovery.
+//! `ordain db recover`: where a person decides about a recovery.
 
 use futures::future::LocalBoxFuture;
-use ordain_config::{DatabaseUrl, PostgresUrl, Settings};
+use ordain_config::Settings;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::service::guards::identity::{foreign_finding, replaced_finding};
@@ -12,7 +12,6 @@ use ordain_domain::zone::managed::Write;
 use ordain_domain::zone::recovery::Outcome;
 use ordain_runtime::clock::Clock;
 use ordain_store::driver::Timeline;
-use ordain_store::repo::admin::deployment;
 use ordain_store::repo::recovered_zones::{self, Dismissed, Saved};
 use ordain_store::repo::{identity, recovery, zones};
 use ordain_store::{Store, StoreError};
@@ -252,47 +251,4 @@ async fn accept_former_primary(
         "accepted; the hosts now recover what it lacks. Keep the promoted server off until it is a standby of this one",
     );
     Ok(())
-}
-
-/// Marks the PostgreSQL database at `url` as one to which the deployment goes back on purpose.
-///
-/// # Errors
-/// If either database fails, or `url` is no backup of the configured database.
-#[inline(never)]
-pub fn go_back<'a>(
-    settings: &'a Settings,
-    url: &'a str,
-    is_dry_run: bool,
-    print: Print<'a>,
-) -> LocalBoxFuture<'a, Result<(), BackupError>> {
-    Box::pin(async move {
-        let refused = |reason: &str| Err(BackupError::Refused(format!("{reason}; nothing was changed")));
-        if let Some(problem) = Store::url_problem(url) {
-            return refused(&format!("invalid URL: {problem}"));
-        }
-        let present = open_store(settings).await?;
-        let mut settings = settings.clone();
-        settings.database.url = DatabaseUrl::Postgres(PostgresUrl::new(url.to_owned()));
-        let backup = open_store(&settings).await?;
-        let id = served_database::read(&backup).await?.deployment;
-        if id.is_none() || id != present.read(|tx| Box::pin(deployment::contents(tx))).await?.deployment {
-            return refused("that database is no whole backup of the configured one");
-        }
-        let actual = async |store: &Store| {
-            store.read(|tx| Box::pin(identity::get(tx))).await.map(|found| found.actual)
-        };
-        backup.expect_schema().await.map_err(crate::deployment::backups::schema_error)?;
-        if actual(&backup).await? == actual(&present).await? {
-            return refused("the backup is the database itself");
-        }
-        if is_dry_run {
-            print("the backup can be restored; nothing was changed");
-            return Ok(());
-        }
-        backup.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
-        print(
-            "the zones will go back to that backup once it replaces the database; access and keys will not",
-        );
-        Ok(())
-    })
 }

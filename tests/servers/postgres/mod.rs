@@ -2,6 +2,7 @@
 
 mod alias;
 mod apex;
+mod backups;
 mod central_batching;
 mod central_races;
 mod dnssec;

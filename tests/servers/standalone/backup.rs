@@ -164,8 +164,11 @@ mod postgres {
         old.start_again();
         assert_eq!(lists(&old, &zone), before);
         assert_works(&old, &zone).await;
-        let refused = run(&["db", "backup", &text(&folder.path().join("backup.db")), "--config", &config]);
-        assert!(refused.unwrap_err().contains("pg_dump"));
+        let backup = text(&folder.path().join("backup.db"));
+        run(&["db", "backup", &backup, "--config", &config]).unwrap();
+        assert!(
+            run(&["db", "drill", &backup, "--config", &config]).unwrap().contains("the backup is usable")
+        );
     }
 
     #[tokio::test]

@@ -177,7 +177,7 @@ async fn overdue_backup_is_a_warning_until_one_is_recorded() {
     assert_logged_once(&server, "backup is overdue");
     let mut config = Settings::default();
     config.database.url = DatabaseUrl::SqliteFile(folder.path().join("ordain.db"));
-    record_backup(&config, "/srv/backups/one.db").await.unwrap();
+    record_backup(&config, "/srv/backups/one.db", None, &|_| ()).await.unwrap();
     assert_eq!(server.read("/v2/status/findings")["last_backup"]["place"], "/srv/backups/one.db");
     until_status(folder.path(), 0, "/srv/backups/one.db");
     assert_logged_once(&server, "backup is no longer overdue");

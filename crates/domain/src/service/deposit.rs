@@ -13,6 +13,9 @@ use crate::dns::ttl::Ttl;
 use crate::ids::{PoolId, ZoneId};
 use crate::zone::generation::Generation;
 
+/// Begins the id of a deposit that holds a backup. Unlike the ledger, such a deposit must leave its disk some room.
+pub const BACKUP_PREFIX: &str = "backup-";
+
 /// Which database has written the deposit, and how far.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {

@@ -21,7 +21,7 @@ use futures::future::BoxFuture;
 pub use self::dialect::Dialect;
 pub(super) use self::postgres::failure;
 pub use self::postgres::url as postgres_url;
-pub use self::postgres::{PostgresDriver, Primary, Timeline};
+pub use self::postgres::{PostgresDriver, Primary, Replacement, Timeline};
 pub use self::sqlite::SqliteDriver;
 use super::error::StoreError;
 use super::row::Row;
@@ -64,6 +64,11 @@ pub trait Driver: Send + Sync + Debug + 'static {
 
     /// True if each query is a round trip to another process.
     fn is_remote(&self) -> bool;
+
+    /// This driver, for the backups that only PostgreSQL's makes.
+    fn postgres(&self) -> Option<&PostgresDriver> {
+        None
+    }
 
     /// Decides which servers get connections. Only an engine with standbys has one.
     fn timeline(&self) -> Option<&Timeline> {

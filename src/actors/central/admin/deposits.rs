@@ -1,6 +1,6 @@
 //! Handlers for [`crate::actors::central::api::deposits`]. Only an admin may use a deposit.
 
-use ordain_domain::service::deposit::Page;
+use ordain_domain::service::deposit::{BACKUP_PREFIX, Page};
 use ordain_store::StoreError;
 use ordain_store::repo::deposits;
 
@@ -31,6 +31,9 @@ impl Handle<WriteDeposit> for CentralService {
     async fn handle(&self, cx: &Cx, m: WriteDeposit) -> Result<bool, Fault> {
         self.allow_housekeeping(cx)?;
         let WriteDeposit { id, mut change } = m;
+        if id.starts_with(BACKUP_PREFIX) {
+            self.store.read(|tx| Box::pin(deposits::expect_room(tx, &change.entries))).await?;
+        }
         // One wrong clock must not expire a revocation.
         change.time = change.time.min(self.clock.now().micros());
         Ok(self.store.transact(|tx| Box::pin(deposits::write(tx, &id, &change))).await?)

@@ -19,7 +19,7 @@ use crate::cli::config_file::ConfigFile;
 use crate::cli::init::files::{self, Access, NewFiles};
 use crate::cli::init::name_server::{LocalAddresses, from_here};
 use crate::cli::init::pool_editor::PoolEditor;
-use crate::cli::init::{Init, prompt_for_secret, summary, systemd, templates};
+use crate::cli::init::{Init, prompt_for_secret, summary, templates};
 use crate::cli::{read, run_in_system, warn};
 
 /// Fewer hosts have no majority after the loss of one.
@@ -56,8 +56,7 @@ pub(super) fn run(init: &Init) -> anyhow::Result<String> {
     text += &format!(
         "Copy {} to {others}, and run this on each:\n  ordain init --join cluster.join --start\n\
          That file holds the database's password and the secrets key, so keep it only in a safe place.\n\
-         Periodic work, such as signing, begins once all hosts have started.\n\n\
-         No backups are scheduled: back up PostgreSQL with its own tools.\n{}",
+         Periodic work, such as signing, begins once all hosts have started.\n\n{}",
         file.display(),
         summary::keep_the_key(&init.config)
     );
@@ -120,12 +119,6 @@ fn convert(init: &Init, hosts: &Hosts, own: &Host) -> anyhow::Result<String> {
     files::write_like(&Hosts::file_beside(&init.config), &hosts.to_text()?, &init.config)?;
     editor.save(&settings)?;
     files::write_like(&init.config, &config.text(), &init.config)?;
-    if init.is_packaged()
-        && systemd::has_backup_timer()
-        && let Err(error) = systemd::run_on(systemd::BACKUP_TIMER, &["disable", "--now"])
-    {
-        warn(format_args!("the backups of SQLite are still scheduled: {error:#}"));
-    }
     let others = hosts.all.iter().filter(|host| *host != own).map(|host| String::from(host.server.clone()));
     let others = Vec::from_iter(others);
     let others = Vec::from_iter(others.iter().map(|host| host as &dyn std::fmt::Display));

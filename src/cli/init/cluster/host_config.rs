@@ -99,8 +99,6 @@ impl ConfigFile {
         let secret = || HEXLOWER.encode(&rand::random::<[u8; 16]>());
         self.set(DATABASE_URL, database)?;
         self.make_ca_file_absolute()?;
-        // The timer that this section watches backs up only SQLite.
-        self.remove_section("backup");
         if self.strings("mdns.cookie_secrets").is_empty() {
             self.set_list("mdns.cookie_secrets", [secret()])?;
         }

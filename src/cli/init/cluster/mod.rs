@@ -26,7 +26,7 @@ pub(super) use self::hosts::{Hosts, PrivateAddress};
 use super::join_code::JoinCode;
 use super::name_server::NameServer;
 use super::pool_editor::PoolEditor;
-use super::{Init, listeners, summary};
+use super::{Init, listeners, summary, systemd};
 use crate::cli::config_file::ConfigFile;
 use crate::cli::{database_name, print_stdout, read, run_in_system, warn};
 
@@ -38,6 +38,10 @@ pub(super) fn run(init: &Init) -> anyhow::Result<()> {
         None => first::run(init)?,
     })?;
     let settings = settings_of(&init.config)?;
+    if !settings.backup.external {
+        let is_scheduled = init.has_backup_timer() && systemd::enable_backups();
+        print_stdout(if is_scheduled { summary::CLUSTER_BACKUPS } else { summary::NO_BACKUPS })?;
+    }
     let is_running = !init.start && run_in_system(raft::is_running(&settings))?;
     if !is_running {
         init.start_or_say_how()?;

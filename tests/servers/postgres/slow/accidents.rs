@@ -59,9 +59,7 @@ async fn restore_on_purpose_takes_back_records_but_no_revocation_or_key() {
     let keys = work_for_a_day(&hosts).await;
 
     assert!(hosts[0].run(&format!("db restore {url}")).unwrap_err().contains("the database itself"));
-    let backup = load_dump(&hosts[0]).await;
-    hosts[0].run(&format!("db restore {backup}")).unwrap();
-    replace(&url, &backup).await;
+    hosts[0].run(&format!("db restore {}", load_dump(&hosts[0]).await)).unwrap();
     for host in &hosts {
         let old = async || {
             host.ask("www.example.org.", RecordType::A).await.is_ok_and(|found| found == ["192.0.2.1"])

@@ -2,4 +2,5 @@
 
 mod accident_table;
 mod accidents;
+mod killed_backups;
 mod recovered_secondaries;

@@ -172,7 +172,11 @@ impl Site {
             });
             let head = || {
                 let database = rusqlite::Connection::open(second.path("data/ordain.db")).unwrap();
-                database.query_row("SELECT head FROM deposits", [], |row| row.get::<_, String>(0)).ok()
+                database
+                    .query_row("SELECT head FROM deposits WHERE id NOT LIKE 'backup%'", [], |row| {
+                        row.get::<_, String>(0)
+                    })
+                    .ok()
             };
             // The second of two writes has begun after the day's work.
             for _ in 0..2 {

@@ -2,6 +2,7 @@
 
 mod accidents;
 mod clocks;
+mod copied_backups;
 mod joins;
 mod second_day;
 mod split_example;

@@ -25,6 +25,9 @@ pub const MIN_VALIDITY: Duration = Duration::from_secs(5 * 86_400);
 /// A disk is nearly full below this, unless a tenth of it is free.
 const MIN_FREE_BYTES: u64 = 200 << 20;
 
+/// A backup leaves this much free, or a tenth of a small disk. A database on that disk needs room to grow.
+const BACKUP_RESERVE_BYTES: u64 = 1 << 30;
+
 /// What a slow or restarting check may take beyond its schedule.
 const MAX_DELAY: Duration = Duration::from_secs(120);
 
@@ -65,8 +68,9 @@ pub struct LastBackup {
 }
 
 pub fn backup_finding(reason: &str) -> Finding {
-    let fix = "run `systemctl start ordain-db-backup.service` or `ordain db backup FILE`, and see the log of the timer \
-               or job that should run it";
+    let fix = "run `ordain db backup FILE`, and see the log of the timer or job that should do so every night; \
+               `systemctl enable --now ordain-db-backup.timer` turns the package's on. If another program makes the \
+               backups, set [backup] external = true";
     Finding::new(Check::Backup, reason, fix)
 }
 
@@ -80,6 +84,17 @@ pub fn disk_finding(folder: &str, free: u64, size: u64) -> Option<Finding> {
             format!("free space there or enlarge it; `{}` shows it", suggest("df -h {}", &[&folder])),
         )
         .about(folder)
+    })
+}
+
+/// Says why a disk with `free` of its `size` bytes must not take `needed` more for a backup.
+pub fn lacks_room_for_backup(needed: u64, free: u64, size: u64) -> Option<String> {
+    let reserve = BACKUP_RESERVE_BYTES.min(size / 10);
+    (size > 0 && free < needed.saturating_add(reserve)).then(|| {
+        format!(
+            "the backup would leave less than {} MiB free on that disk; free space there, or keep fewer backups",
+            reserve >> 20
+        )
     })
 }
 
@@ -100,6 +115,22 @@ pub fn overdue_backup(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn backup_stops_before_the_disk_is_nearly_full() {
+        for (needed, free, size, has_room) in [
+            (100, 1200, 50_000, true),
+            (200, 1200, 50_000, false),
+            (10, 70, 500, true),
+            (30, 70, 500, false),
+            // Some network file systems report no size.
+            (10, 0, 0, true),
+        ] {
+            let [needed, free, size] = [needed, free, size].map(|mebibytes: u64| mebibytes << 20);
+            assert_eq!(lacks_room_for_backup(needed, free, size).is_none(), has_room, "{needed} of {free}");
+            assert!(!has_room || disk_finding("/", free.saturating_sub(needed), size).is_none());
+        }
+    }
 
     #[test]
     fn age_of_a_backup_counts_from_when_it_was_expected_at_the_earliest() {

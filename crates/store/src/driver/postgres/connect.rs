@@ -58,7 +58,9 @@ pub(super) struct Connector {
     pub(super) progress: Option<Arc<Progress>>,
     probing: Arc<Mutex<()>>,
     tls: Option<MakeRustlsConnect>,
-    limits: Connections,
+    pub(super) limits: Connections,
+    /// The only schema that the sessions use, in place of the role's own choice.
+    schema: Option<&'static str>,
     pub(super) runtime: Handle,
 }
 
@@ -103,8 +105,13 @@ impl Connector {
             probing,
             tls,
             limits,
+            schema: None,
             runtime,
         })
+    }
+
+    pub(super) fn within(&self, schema: &'static str) -> Self {
+        Self { schema: Some(schema), ..self.clone() }
     }
 
     /// The time that one host has to accept a connection.
@@ -275,7 +282,10 @@ impl Connector {
     }
 
     async fn start_at(&self, config: Config) -> Result<Opened, Error> {
-        let (tls, limits, runtime) = (self.tls.clone(), self.limits, self.runtime.clone());
+        let tls = self.tls.clone();
+        let runtime = self.runtime.clone();
+        let mut settings = session_sql(&self.limits);
+        settings.extend(self.schema.map(|schema| format!("; SET search_path = {schema}")));
         let (timeline, progress) = (self.timeline.clone(), self.progress.clone());
         let opening = runtime.clone().spawn_boxed(async move {
             let (own, own_receiver) = oneshot::channel();
@@ -294,7 +304,6 @@ impl Connector {
                     (client, runtime.spawn_boxed(io_task::drive(connection, superseded)))
                 }
             };
-            let settings = session_sql(&limits);
             let (configured, recorded) =
                 join(client.batch_execute(&settings), timeline.record(&client, own)).await;
             configured.and(recorded)?;

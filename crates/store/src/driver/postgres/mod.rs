@@ -29,6 +29,7 @@
 mod batch;
 mod connect;
 mod copy;
+mod dump;
 mod expiry;
 mod failure;
 mod host_order;
@@ -38,6 +39,7 @@ mod passfile;
 mod pooler;
 mod progress;
 mod readers;
+mod replacement;
 mod statistics;
 mod timeline;
 mod tls;
@@ -57,6 +59,7 @@ use tokio_postgres::config::Host;
 
 use self::connect::Connector;
 use self::readers::Readers;
+pub use self::replacement::Replacement;
 use self::statistics::Growth;
 pub use self::timeline::{Primary, Timeline};
 use self::tx::PostgresTx;
@@ -86,7 +89,16 @@ impl PostgresDriver {
     /// If the URL is invalid or the trusted certificates cannot be read.
     pub fn open(url: &str, connections: Connections) -> Result<Self, StoreError> {
         let target = Target::parse(url).map_err(|_| StoreError::Url)?;
-        let connector = Connector::new(target, connections)?;
+        Self::on(Connector::new(target, connections)?)
+    }
+
+    /// A driver for the backup that a [`Replacement`] loads into this database.
+    fn for_replacement(&self) -> Result<Self, StoreError> {
+        Self::on(self.connector.within(replacement::SCHEMA))
+    }
+
+    fn on(connector: Connector) -> Result<Self, StoreError> {
+        let connections = connector.limits;
         let shared = Readers::shared_count(connections.pool);
         let pool = pool(&connector, connections, connections.pool.saturating_sub(shared).max(1))?;
         let readers = Arc::new(Readers::new(
@@ -197,6 +209,10 @@ impl Driver for PostgresDriver {
 
     fn is_remote(&self) -> bool {
         true
+    }
+
+    fn postgres(&self) -> Option<&Self> {
+        Some(self)
     }
 
     fn timeline(&self) -> Option<&Timeline> {

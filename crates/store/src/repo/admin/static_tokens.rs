@@ -30,6 +30,13 @@ pub async fn insert(tx: &mut dyn Tx, token: &StaticToken, hash: &TokenHash) -> R
     tx.run(StaticToken::INSERT, token.values((hash.as_str().to_owned(),))?).await.map(drop)
 }
 
+/// True if a token of either kind has this hash.
+pub async fn is_known(tx: &mut dyn Tx, hash: &TokenHash) -> Result<bool, StoreError> {
+    let sql =
+        "SELECT 1 AS n FROM static_tokens WHERE hash = $1 UNION ALL SELECT 1 FROM api_tokens WHERE hash = $1";
+    Ok(tx.row(sql, args![hash.as_str()]).await?.is_some())
+}
+
 /// Like [`insert`], but renews the same project's token of that name if less than a third of its lifetime is left.
 ///
 /// An expired token is deleted. Any other stays valid until it expires, with the same user and as `NAME,renewed`.

@@ -3,9 +3,12 @@
 //! Invariant: a write succeeds only for a sender that names the present head, so a replaced or rolled back first server
 //! changes nothing before it has read what its successor has left.
 
+use std::path::Path;
+
 use ordain_domain::service::deposit::{Change, Entry};
 
-use crate::driver::Tx;
+use crate::backup;
+use crate::driver::{Dialect, Tx};
 use crate::error::StoreError;
 use crate::row::Row;
 use crate::value::args;
@@ -28,6 +31,18 @@ pub async fn page(tx: &mut dyn Tx, id: &str, after: &str, limit: u32) -> Result<
         })
     };
     tx.rows(sql, args![id, after, limit]).await?.into_iter().map(read).collect()
+}
+
+/// Fails if these entries would leave the disk of a SQLite database nearly full.
+pub async fn expect_room(tx: &mut dyn Tx, entries: &[Entry]) -> Result<(), StoreError> {
+    let bytes: usize = entries.iter().filter_map(|entry| entry.sealed.as_ref()).map(String::len).sum();
+    if tx.dialect() != Dialect::Sqlite || bytes == 0 {
+        return Ok(());
+    }
+    let sql = "SELECT file FROM pragma_database_list WHERE name = 'main'";
+    let Some(mut row) = tx.row(sql, args![]).await? else { return Ok(()) };
+    backup::expect_room(Path::new(&row.text("file")?), bytes as u64)
+        .map_err(|error| StoreError::Unavailable { reason: error.to_string() })
 }
 
 /// Returns false, and changes nothing, if the deposit has another head than the change expects.

@@ -3,6 +3,7 @@
 //! It needs Unbound. The separate services also need RabbitMQ and BIND 9.
 
 mod database;
+mod protections;
 mod resolvers;
 mod site;
 mod writer;

@@ -31,6 +31,8 @@ pub(super) enum Layout {
     EqualHosts,
     /// One process for each service, from `designate.conf`, with RabbitMQ and BIND.
     SeparateServices,
+    /// A first and a second server, on SQLite.
+    TwoServers,
 }
 
 pub(super) struct Site {
@@ -47,18 +49,26 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn start(layout: Layout, database: &str) -> Self {
+        Self::start_with(layout, database, || Rabbit::shared().address())
+    }
+
+    /// Only a layout with a broker calls `broker`.
+    pub(super) fn start_with(layout: Layout, database: &str, broker: impl FnOnce() -> SocketAddr) -> Self {
         match layout {
-            Layout::EqualHosts => Self::equal_hosts(database),
-            Layout::SeparateServices => Self::separate_services(database),
+            Layout::EqualHosts => {
+                Self::with_edge(layout, empty_hosts::<4>().into(), |hosts| start_cluster(hosts, database))
+            }
+            Layout::SeparateServices => Self::separate_services(database, broker()),
+            Layout::TwoServers => Self::with_edge(layout, empty_hosts::<2>().into(), start_first_server),
         }
     }
 
-    fn equal_hosts(database: &str) -> Self {
-        let mut hosts = Vec::from(empty_hosts::<4>());
+    /// The last of `hosts` copies the zones of the others, which `start` sets up.
+    fn with_edge(layout: Layout, mut hosts: Vec<Host>, start: impl FnOnce(&[Host]) -> Vec<Part>) -> Self {
         let name_servers = hosts.iter().map(|host| host.dns).collect();
         let mut edge = hosts.pop().unwrap();
         hosts.iter_mut().for_each(|host| host.variables = VARIABLES);
-        let processes = start_cluster(&hosts, database);
+        let processes = start(&hosts);
 
         edge.make_api_public();
         let options = format!("--ns {}={} --secondary-of {}", edge.name, edge.dns.ip(), hosts[0].dns);
@@ -67,14 +77,14 @@ impl Site {
         process.until_ready();
         hosts[0].execute("pool add-server", &edge.read("join-code")).unwrap();
         let edge = Some((process, edge));
-        Self { layout: Layout::EqualHosts, processes, edge, _bind: None, name_servers, hosts }
+        Self { layout, processes, edge, _bind: None, name_servers, hosts }
     }
 
-    fn separate_services(database: &str) -> Self {
+    fn separate_services(database: &str, broker: SocketAddr) -> Self {
         let ([mut controller], bind) = (empty_hosts(), Bind::start());
         controller.variables = VARIABLES;
         let Host { api, dns, raft, .. } = controller;
-        let (broker, state) = (Rabbit::shared().address(), controller.path("data"));
+        let state = controller.path("data");
         let designate = format!(
             "[DEFAULT]\ntransport_url = rabbit://guest:guest@{broker}/\nstate_path = {}\n\
              [service:api]\nlisten = {api}\n[service:mdns]\nlisten = {dns}\n\
@@ -136,7 +146,7 @@ impl Site {
     /// How many of the name servers are among the processes. They come first in both lists.
     pub(super) const fn own_name_servers(&self) -> usize {
         match self.layout {
-            Layout::EqualHosts => self.hosts.len(),
+            Layout::EqualHosts | Layout::TwoServers => self.hosts.len(),
             Layout::SeparateServices => 0,
         }
     }
@@ -144,7 +154,7 @@ impl Site {
     /// Runs a command that reads the configuration.
     pub(super) fn run(&self, command: &str) -> Result<String, String> {
         match self.layout {
-            Layout::EqualHosts => self.operator().run(command),
+            Layout::EqualHosts | Layout::TwoServers => self.operator().run(command),
             Layout::SeparateServices => {
                 self.operator().run(&format!("{command} --config-file designate.conf"))
             }
@@ -192,7 +202,7 @@ impl Site {
 
     /// Waits until the health check of each central and mdns has this text.
     pub(super) fn until_reported(&mut self, text: &str) {
-        let count = if self.layout == Layout::EqualHosts { self.hosts.len() } else { 2 };
+        let count = if self.layout == Layout::SeparateServices { 2 } else { self.hosts.len() };
         for process in &mut self.processes[..count] {
             process.until_health(|report| report.contains(text));
         }
@@ -216,6 +226,17 @@ impl Site {
         std::fs::remove_dir_all(&own).unwrap();
         std::fs::rename(snapshot, own).unwrap();
     }
+}
+
+fn start_first_server(hosts: &[Host]) -> Vec<Part> {
+    let first = &hosts[0];
+    first.init_unnamed(&format!("--ns {}={}", first.name, first.dns.ip()), "").unwrap();
+    // `ordain init` adds this where the package has installed the timer.
+    std::fs::write(first.path("ordain.toml"), first.read("ordain.toml") + "[backup]\nmax_age = '2d'\n")
+        .unwrap();
+    let mut process = first.start();
+    process.until_ready();
+    vec![process]
 }
 
 impl Drop for Site {

@@ -1,0 +1,123 @@
+//! Replaces the SQLite file of a server that is stopped. After an accident, it also applies what the name servers have.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use ordain_domain::ids::ProjectId;
+use ordain_domain::pool::Pool;
+use ordain_domain::suggestion::suggest;
+use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::deployment;
+use ordain_store::repo::{pools, recovery};
+use ordain_store::sqlite_file::Unused;
+use ordain_store::{Store, backup_sqlite};
+
+use super::report::{print_credentials, print_lines, revoke_all};
+use super::{DRY_RUN_RESULT, Restore, refused};
+use crate::actors::central::repair::saving::Saver;
+use crate::actors::unconfirmed::Unconfirmed;
+use crate::deployment::backups::ledger::{self, Survivors};
+use crate::deployment::backups::{BackupError, PrivateCopy, failed};
+use crate::deployment::recovery::save_lost_versions;
+use crate::deployment::recovery::saved::{self, Choice};
+use crate::deployment::{Dependencies, deposit};
+
+impl Restore<'_> {
+    pub(super) async fn replace_sqlite(&self, path: &Path) -> Result<(), BackupError> {
+        let Self { config, file, origin, options, print } = self;
+        print(&format!("database: {}", path.display()));
+        let database = lock(path, file)?;
+        // Leftovers go first, because the new copy may need their space.
+        if !options.dry_run
+            && let Err(error) = PrivateCopy::remove_leftovers(database.folder(), file)
+        {
+            print(&format!("warning: cannot delete old folders {}*: {error}", PrivateCopy::PREFIX));
+        }
+        let copy = PrivateCopy::of(config, file, database.folder()).await?;
+        let has_ledger = self.prepare_file(&database, &copy.store).await?;
+        if options.dry_run {
+            print(DRY_RUN_RESULT);
+            return Ok(());
+        }
+        copy.store.transact(|tx| Box::pin(deployment::forget_hosts(tx))).await?;
+        // The private copy is backed up once more. That gives a single file which is durable and marked as a backup,
+        // whatever schema version the original had.
+        let ready = copy.folder.path().join("ready.db");
+        backup_sqlite(&copy.folder.path().join(PrivateCopy::FILE), &ready)
+            .map_err(failed("write", &ready))?;
+        let suffix = format!(".before-restore-{}", Clock::system().now().millis());
+        if let Some(aside) = database.replace(&ready, &suffix).map_err(failed("replace", path))? {
+            print(&format!("the old database is now {}", aside.display()));
+        }
+        print(&format!("restored {origin}; start Ordain now"));
+        if let Some(pools) = config.pools_file.as_ref().filter(|_| !has_ledger) {
+            print(&format!(
+                "at the start, {} replaces the backup's pools unless it is older than their file; first check \
+                 that it lacks no name server: `{}`",
+                pools.display(),
+                suggest("ordain pool update --dry-run --file {}", &[&pools.display()])
+            ));
+        }
+        Ok(())
+    }
+
+    /// Brings into `backup` what must not go back. Returns true if a ledger has survived.
+    async fn prepare_file(&self, database: &Unused, backup: &Store) -> Result<bool, BackupError> {
+        let Self { config, options, print, .. } = self;
+        let replaced = PrivateCopy::of_unused(config, database).await?;
+        let replaced_store = replaced.as_ref().map(|copy| &copy.store);
+        let current = self.compare(replaced_store, backup).await?;
+        let clock = Clock::system();
+        let began_at = clock.now();
+        let (deposit, failures) = deposit::newest(backup, clock, &options.pending_files).await?;
+        print_lines("warning: ", &failures, print);
+        let Survivors { facts, is_whole } =
+            ledger::read(config, replaced_store, backup, &deposit, print).await?;
+        drop(replaced);
+        let has_ledger = !facts.is_empty();
+        if is_whole {
+            backup.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        } else {
+            let saver = Saver::new(Dependencies::real().name_servers(config, backup, Unconfirmed::default()));
+            save_lost_versions(backup, clock, &saver, &deposit, None).await?;
+        }
+        let applied = ledger::apply(backup, facts, options.dnssec_keys, current.as_ref()).await?;
+        self.check_secrets(backup, &applied).await?;
+        if is_whole {
+            // Signing may have used up the first announcement, and the start records a gap of its own.
+            backup.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
+        } else {
+            let pools = backup.read(|tx| Box::pin(pools::list(tx))).await?;
+            if deposit.notes.is_empty() && pools.iter().any(Pool::has_secondaries) {
+                print(
+                    "warning: a name server that cannot list its zones, such as BIND, may have some that are newer than \
+                     the backup; create each again, and `ordain db recover` then offers its records",
+                );
+            }
+            // Servers that follow a catalog would drop a zone that stayed saved for lack of an owner.
+            let choice = Choice { project: Some(ProjectId::new("admin")), ..Choice::default() };
+            saved::apply(backup, &choice, began_at, print).await?;
+        }
+        if options.revokes_credentials {
+            revoke_all(backup, print).await?;
+        } else if !has_ledger {
+            print_credentials(backup, print).await?;
+            backup.transact(|tx| Box::pin(recovery::set_lacks_ledger(tx, true))).await?;
+        }
+        self.conclude(backup, current.as_ref()).await?;
+        Ok(has_ledger)
+    }
+}
+
+fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
+    let backup = backup.canonicalize().map_err(failed("read the backup", backup))?;
+    if database.canonicalize().is_ok_and(|database| database == backup) {
+        return Err(refused("the backup is the database itself"));
+    }
+    Unused::lock(database).map_err(|error| match error.kind() {
+        ErrorKind::ResourceBusy => {
+            refused(format!("a process is using {}; stop Ordain first", database.display()))
+        }
+        _ => failed("open", database)(error),
+    })
+}
