@@ -4,7 +4,8 @@
 //! `ORDAIN_MEASURE_BASELINE`, each part also runs on that binary, and prints [`ratios`].
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk, and `dns` also needs NSD and dnsperf.
-//! `cluster` needs PostgreSQL and RabbitMQ. `baseline` and [`recovery`] need PostgreSQL, and run only if they are named.
+//! `cluster` needs PostgreSQL and RabbitMQ. [`backups`], `baseline` and [`recovery`] need PostgreSQL, and run only
+//! if they are named.
 //! [`hosts`] and `hosts-brief` also run only if they are named, and need a network namespace.
 //!
 //! To compare two versions of the code, build both with the same profile; `ci` builds incrementally. With
@@ -47,6 +48,7 @@
 
 mod api;
 mod audit;
+mod backups;
 mod baseline;
 mod changes;
 mod cluster;
@@ -132,6 +134,7 @@ async fn main() {
 async fn measure(part: &str, table: &mut Table) {
     match part {
         "audit" => audit::measure(table).await,
+        "backups" => backups::measure(table).await,
         "baseline" => baseline::measure(table).await,
         "bind" => changes::two_binds(table).await,
         "changes" => changes::built_in(table).await,
@@ -160,7 +163,7 @@ async fn measure(part: &str, table: &mut Table) {
         "updates" => updates::measure(table).await,
         "writes" => writes::measure(table).await,
         _ => panic!(
-            "there is no part `{part}`; the parts are {}, baseline, hosts, hosts-brief and recovery",
+            "there is no part `{part}`; the parts are {}, backups, baseline, hosts, hosts-brief and recovery",
             PARTS.join(", ")
         ),
     }

@@ -26,11 +26,12 @@ use crate::support::server::Server;
 use crate::support::update::create_zone;
 use crate::table::Table;
 
-const SETTINGS: [&str; 2] = ["shared_buffers=1GB", "max_wal_size=2GB"];
+pub(crate) const SETTINGS: [&str; 2] = ["shared_buffers=1GB", "max_wal_size=2GB"];
 /// A host that has run for some time has finished the serial check after its start, and has no old history to trim. The
 /// check after a restore still runs.
-const SETTLED: &str = "producer.audit.interval = '0s'\nproducer.journal_trim.time_threshold = '1000d'\n";
-const DATABASE: &str = "ordain";
+pub(crate) const SETTLED: &str =
+    "producer.audit.interval = '0s'\nproducer.journal_trim.time_threshold = '1000d'\n";
+pub(crate) const DATABASE: &str = "ordain";
 /// The zone that `copy_zone.sql` copies.
 const TEMPLATE: &str = "zone0000000.example.";
 const ALL_PROJECTS: &str = "X-Auth-All-Projects: true\r\n";
@@ -88,7 +89,7 @@ pub(crate) async fn measure(table: &mut Table) {
 }
 
 /// Gives the server this many zones, and restarts it.
-async fn seed(server: &mut Server, postgres: &Postgres, zones: usize) {
+pub(crate) async fn seed(server: &mut Server, postgres: &Postgres, zones: usize) {
     let begun = Instant::now();
     let path = create_zone(server, TEMPLATE);
     for number in 0..3 {
@@ -109,7 +110,7 @@ async fn seed(server: &mut Server, postgres: &Postgres, zones: usize) {
 }
 
 /// Waits until the local copy has all zones, like that of a host that has run for some time.
-async fn until_copied(folder: &Path, zones: usize) {
+pub(crate) async fn until_copied(folder: &Path, zones: usize) {
     let (file, begun) = (folder.join("coordinator/zones.db"), Instant::now());
     let count = || {
         let copy = rusqlite::Connection::open_with_flags(&file, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY)?;
