@@ -202,9 +202,6 @@ def main() -> None:
             pass
         case ["enable", "--now", "ordain"] | ["start", "ordain"] | ["--system", "daemon-reload"], _:
             pass
-        case ["disable", "--now", "ordain-db-backup.timer" as unit], _:
-            for link in Path("/etc/systemd/system").glob(f"*.wants/{unit}"):
-                link.unlink()
         case ["enable", "ordain-db-backup.timer" as unit], _:
             enable(unit)
         case ["start", "ordain-db-backup.service" as unit], _:

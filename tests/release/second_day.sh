@@ -92,11 +92,10 @@ follow_the_second_day() {
     follow_today 'Make the first backup' 3
     archives=(/var/lib/ordain/backups/*)
     expect "2 ordain 700 ordain 600" "${#archives[@]} $(stat -c '%U %a' /var/lib/ordain/backups "${archives[-1]}" | xargs)"
-    cp "${archives[-1]}" "$work/first/backup.db"
     expect_in_step "$first" 192.0.2.3
     destroy first
     expect 192.0.2.3 "$(ask "$second" new.example.org A)"
-    follow_today 'Rebuild the first server' 1 "$key"
+    follow_today 'Rebuild the first server' 1 "$(on second 'cat /etc/ordain/join-code')"$'\n'"$key"
     on first "test -e $timer"
     expect "root:ordain 640 root:ordain 640 root:ordain 640 root:root 600 ordain:ordain 600" \
         "$(stat -c '%U:%G %a' /etc/ordain/{ordain.toml,pools.yaml,ns2.example.org.pem,admin.token} /var/lib/ordain/ordain.db | xargs)"

@@ -36,11 +36,16 @@ from kit import ROOT, Failure, isolate, isolated, output_of
 from pages import Place
 
 TIMEOUT = 3600
-# These blocks name ordain.toml, which separate services lack. Each has the test that runs its command, and the text
+# These blocks need ordain.toml or a lone PostgreSQL, which this cluster lacks.
+# Each has the test that runs its command, and the text
 # that both the block and that test must contain.
 ON_ONE_SERVER = {
     Place(SECRETS, "Back up the key"): ("tests/release/second_day.sh", "grep '^keys' /etc/ordain/ordain.toml"),
     Place(SECRETS, "Continue without a lost key"): ("tests/servers/standalone/secrets/commands.rs", "db forget-key"),
+    Place("docs/operations/upgrade-postgresql.md", "Upgrade a lone PostgreSQL"): (
+        "tests/start_pages/equal_hosts/database_recipes.py",
+        "pg_upgradecluster",
+    ),
 }
 
 

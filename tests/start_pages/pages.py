@@ -23,7 +23,7 @@ TESTING_PYTHON = "docs/testing-other-languages.md"
 INSTALL_REFERENCE = "docs/reference/install.md"
 CLIENT_REFERENCE = "docs/reference/client.md"
 SMALL_SITE = "docs/reference/small-site.md"
-# Only its commands for SQLite are run.
+# three_hosts.py runs its commands on a cluster.
 BACKUP = "docs/backup-restore.md"
 # three_hosts.py runs these.
 CLUSTER = "docs/high-availability.md"

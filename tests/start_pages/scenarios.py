@@ -221,7 +221,7 @@ def backup(host: Host) -> None:
         steps.run("apt install", "Setting up ordain")
     host.home.chmod(0o700)
     set_up_first_server(host)
-    places = (Place(BACKUP, "Back up now"), Place(BACKUP, "Restore"), Place(BACKUP, "Test a backup"))
+    places = (Place(BACKUP, "Back up now"), Place(BACKUP, "Restore", 2), Place(BACKUP, "Test a backup"))
     back_up, restore, drill = (host.text(place) for place in places)
     file = Path("/var/lib/ordain/backup.db")
 

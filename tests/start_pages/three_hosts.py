@@ -24,8 +24,10 @@ PID namespaces. Its output and its hosts' logs are in target/hosts/SCENARIO.
 - `five_and_back`, `transport`, `from_sqlite`, `upgrade`: The procedures; hosts in service must take every write.
   `from_sqlite` then edits its pool files. `upgrade` starts from the previous release, and edits nothing.
 - `pool_to_database`: A cluster with pool files switches its pool to the database, and then applies no file.
-- `restore`: Two dumps are restored under the running hosts, and one restore is undone. `ordain status` must report
-  the zone that a dump lacks, until the guide's command has imported it.
+- `restore`: A backup and a dump are restored under the running hosts, and one restore is undone. Then the database's
+  host is lost, and a nightly backup restored. No query may fail, and `ordain status` must report OK after each.
+- `lone_upgrade`: PostgreSQL goes to its next major version under writes.
+- `two_of_three_lost`: Both hosts are replaced, and the survivor keeps its ledger.
 - `standby`: The guide's standby is added, lost and copied again, and promoted a minute after the primary's loss.
 - `patroni`: The example's three database hosts switch over, and then lose their primary.
 - `balancer`: The guide's HAProxy must give right links and client addresses, verify the hosts' certificates, follow
@@ -126,6 +128,9 @@ def run(file: str, names: list[str]) -> None:
     output_of(ROOT / "scripts/lib/install.sh", "dpkg-shlibdeps")
     if "patroni" in names:
         output_of(ROOT / "scripts/lib/install.sh", "patroni")
+    if "lone_upgrade" in names and not (database_recipes.NEW_POSTGRESQL / "bin").exists():
+        prefix = database_recipes.NEW_POSTGRESQL
+        output_of("micromamba", "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", "postgresql=16")
     with tempfile.TemporaryDirectory() as packages:
         put_package(file, Path(packages, "current"))
         if "upgrade" in names:

@@ -1,4 +1,4 @@
-//! Backs up PostgreSQL under load and restores it later, as `docs/backup-postgresql.md` describes.
+//! Backs up PostgreSQL under load and restores it later, with PostgreSQL's own tools.
 //!
 //! Invariants: what was acknowledged before the dump began must survive, and what was sent after it ended must be gone.
 //! What overlaps the dump has an unknown outcome. Notifications that are published while central is down must survive.

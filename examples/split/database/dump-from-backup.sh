@@ -8,7 +8,6 @@ set -eu
 dump=$(realpath "${1:?name the file to write}")
 [ ! -e "$dump" ] || { echo "$dump exists already" >&2; exit 1; }
 if [ $# -gt 1 ]; then set -- --type=time --target="$2" --target-action=promote; else set --; fi
-PATH=/usr/lib/postgresql/15/bin:$PATH
 umask 077
 cd /
 
@@ -19,6 +18,7 @@ fail() { tail "$copy/log" >&2; echo "The backup could not be recovered to that p
 
 # With archiving on, the copy would write its own timeline to the repository.
 pgbackrest --stanza=ordain --pg1-path="$copy/data" --archive-mode=off "$@" restore
+PATH=/usr/lib/postgresql/$(cat "$copy/data/PG_VERSION")/bin:$PATH
 cat >>"$copy/data/postgresql.auto.conf" <<CONF
 listen_addresses = ''
 unix_socket_directories = '$copy'

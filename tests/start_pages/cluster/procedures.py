@@ -310,7 +310,7 @@ def upgrade_database(operator: Operator) -> str:
 
     def step(number: int, *hosts: str) -> None:
         for host in hosts:
-            operator.follow(host, POSTGRESQL, "Upgrade PostgreSQL", number)
+            operator.follow(host, POSTGRESQL, "Upgrade Patroni's hosts", number, NEW="16")
 
     primary = example.database_roles(operator.hosts)["leader"]
     standbys = [host for host in DATABASES if host != primary]
@@ -333,10 +333,10 @@ def backup_after_upgrade(operator: Operator) -> None:
     """No pgBackRest for PostgreSQL 16 can be installed here, so this upgrade has 15 in the place of 16."""
     operator.hosts.run("db1", "ln -sT 15 /usr/lib/postgresql/16")
     primary = upgrade_database(operator)
-    operator.follow(primary, POSTGRESQL, "Upgrade PostgreSQL", 8)
+    operator.follow(primary, POSTGRESQL, "Upgrade Patroni's hosts", 8)
     operator.hosts.run(primary, "runuser -u postgres -- pgbackrest info", r"(?s)status: ok.*\(current\).*full backup")
     for host in DATABASES:
-        operator.hosts.run(host, "rm -r /var/lib/postgresql/ordain.15")
+        operator.hosts.run(host, "rm -r /var/lib/postgresql/ordain.old")
 
 
 @procedure

@@ -1,24 +1,28 @@
 """The scenarios that follow the guides for the database: a restore, a standby that is promoted by hand, and Patroni."""
 
 import json
+import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pages
 from cluster.example import DATABASES, PASSWORD, database_roles
+from cluster.hosts import FOLDER
 from kit import ROOT, require, until
+from pages import BACKUP
 
 from equal_hosts import guide, servers
 from equal_hosts.clients import ADDRESS, ZONE, Clients, answers, require_served
 from equal_hosts.resolver import Resolver
 from equal_hosts.site import ADDRESSES, THREE, Site
 
-BACKUP = "docs/backup-postgresql.md"
 BACKUP_REFERENCE = "docs/reference/backups.md"
 STANDBY = "docs/standby.md"
 PATRONI = "docs/postgresql.md"
+UPGRADE = "docs/operations/upgrade-postgresql.md"
+NEW_POSTGRESQL = FOLDER / "postgresql-new"
 MAX_STANDBY_COMMANDS = 15
 # After a minute, a host that alone lacked the database would have stopped answering.
 OUTAGE = 60
@@ -51,36 +55,53 @@ def as_postgres(site: Site, script: str, **variables: str) -> None:
     site.enter("db1", 'runuser -u postgres -- sh -ec "$SCRIPT"', SCRIPT=script, **variables)
 
 
-def exchange_databases(clients: Clients, database: str) -> None:
-    restored = database.replace("/ordain?", "/ordain_restored?")
-    clients.site.run("ns1", pages.span(BACKUP, "ordain db restore"), ORDAIN_DRILL=restored)
-    as_postgres(clients.site, clients.site.text(BACKUP, "Restore"))
+def load_own_dump(site: Site, database: str) -> str:
+    """Returns the URL of a database with the dump that the guide to upgrades makes."""
+    dump = pages.span("docs/rolling-upgrade.md", "pg_dump")
+    as_postgres(site, f"{dump}\n{site.text(BACKUP_REFERENCE, 'Your own dumps')}")
+    return database.replace("/ordain?", "/ordain_restored?")
 
 
-def restore_once(clients: Clients, database: str, number: int) -> None:
-    """The dump lacks a zone and a record, and has a zone that is deleted afterwards."""
+def restore_once(clients: Clients, number: int, back_up: Callable[[], str]) -> str:
+    """The backup lacks a zone and a record, and has a zone that is deleted afterwards.
+
+    `back_up` returns the command that restores it. Returns the file with the old database.
+    """
     site, new, deleted, late = clients.site, f"new{number}.test.", f"deleted{number}.test.", f"late{number}.{ZONE}"
-    for zone in (deleted, new):
-        clients.command("ns1", f"zone create {zone}")
-        clients.command("ns1", f"record set {zone} www A {ADDRESS} --wait")
-        if zone == deleted:
-            as_postgres(site, site.text(BACKUP, "Make a dump"))
+    clients.command("ns1", f"zone create {deleted}")
+    clients.command("ns1", f"record set {deleted} www A {ADDRESS} --wait")
+    restore_command = back_up()
+    clients.command("ns1", f"zone create {new}")
+    clients.command("ns1", f"record set {new} www A {ADDRESS} --wait")
     clients.command("ns1", f"record set {ZONE} {late} A {ADDRESS} --wait")
     clients.command("ns1", f"zone delete {deleted} --yes --wait")
-    as_postgres(site, site.text(BACKUP, "Test a dump"))
-    exchange_databases(clients, database)
+    printed = site.enter("ns1", restore_command)
     until(lambda: require_served(THREE, "A", [f"www.{deleted}"], ADDRESS))
     until(lambda: require_served(THREE, "A", [late, f"www.{new}"]))
     guide.await_ok(site)
+    return re.findall("the old database is now (.*)", printed)[0]
 
 
-def undo_restore(clients: Clients, database: str, number: int) -> None:
-    site, heading = clients.site, "Undo a restore of PostgreSQL"
-    old = servers.sql(site, "db1", "SELECT max(datname::text) FROM pg_database WHERE datname LIKE 'ordain_old%'")
-    as_postgres(site, site.text(BACKUP_REFERENCE, heading), OLD=old)
-    exchange_databases(clients, database)
+def undo_restore(clients: Clients, old_database: str, number: int) -> None:
+    clients.site.run("ns1", f"ordain db restore {old_database}")
     until(lambda: require_served(THREE, "A", [f"late{number}.{ZONE}", f"www.new{number}.test."], ADDRESS))
     until(lambda: require_served(THREE, "A", [f"www.deleted{number}.test."]))
+    guide.await_ok(clients.site)
+
+
+def restore_lost_database(clients: Clients) -> None:
+    """The nightly backup of another host lacks the last change."""
+    site, late = clients.site, f"after-midnight.{ZONE}"
+    site.run("ns2", "systemctl start ordain-db-backup.service")
+    clients.command("ns1", f"record set {ZONE} {late} A {ADDRESS} --wait")
+    for host in THREE:
+        until(lambda host=host: site.run(host, f"cd; ordain db export-copy zones; grep -r {late.split('.')[0]} zones"))
+    site.destroy("db1")
+    servers.start_database(site)
+    site.run("ns2", "ordain db restore /var/lib/ordain/backups/*", "the hosts recover the later changes")
+    until(lambda: site.run("ns2", "ordain db recover", f"{ZONE} was recovered"))
+    require_served(THREE, "A", [late], ADDRESS)
+    site.run("ns2", "ordain db recover --dismiss")
     guide.await_ok(site)
 
 
@@ -99,10 +120,33 @@ def restore(site: Site) -> None:
     database = servers.start_database(site)
     guide.set_up(site, database)
     clients = Clients(site)
+
+    def back_up() -> str:
+        site.follow("ns1", BACKUP, "Back up now")
+        site.follow("ns1", BACKUP, "Test a backup", prints="the backup is usable")
+        return site.text(BACKUP, "Restore")
+
     with querying(clients):
-        restore_once(clients, database, 1)
-        restore_once(clients, database, 2)
-        undo_restore(clients, database, 2)
+        restore_once(clients, 1, back_up)
+        old_database = restore_once(clients, 2, lambda: f"ordain db restore '{load_own_dump(site, database)}'")
+        undo_restore(clients, old_database, 2)
+        restore_lost_database(clients)
+    require_changes_resolved(clients)
+
+
+def lone_upgrade(site: Site) -> None:
+    """Debian's pg_upgradecluster gets conda-forge's build of PostgreSQL 16 in place of Debian's package."""
+    guide.set_up(site, servers.start_database(site))
+    clients = Clients(site)
+    site.run("db1", 'cp -aT "$PREFIX" /usr/lib/postgresql/16', PREFIX=str(NEW_POSTGRESQL))
+    site.run("db1", "pg_createcluster 16 main")
+    with clients.running(may_refuse=True):
+        clients.await_writes(*THREE)
+        site.run("db1", pages.span(UPGRADE, "pg_renamecluster"), NEW="16")
+        site.follow("db1", UPGRADE, "Upgrade a lone PostgreSQL", OLD="15")
+        await_writes_after(clients, "the upgrade")
+    servers.sql(site, "db1", "SHOW server_version", r"^16\.")
+    guide.await_ok(site)
     require_changes_resolved(clients)
 
 
@@ -206,4 +250,4 @@ def patroni(site: Site) -> None:
     require_changes_resolved(clients)
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (restore, standby, patroni)}
+SCENARIOS = {scenario.__name__: scenario for scenario in (restore, lone_upgrade, standby, patroni)}

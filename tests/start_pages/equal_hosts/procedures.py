@@ -127,6 +127,24 @@ def transport(site: Site) -> None:
     clients.compare()
 
 
+def two_of_three_lost(site: Site) -> None:
+    guide.set_up(site, servers.start_database(site))
+    survivor, *lost = THREE
+    heading = "Replace a dead disk or host"
+    for host in lost:
+        site.destroy(host)
+    site.follow(survivor, HOSTS, heading)
+    for host in lost:
+        site.install(host)
+        site.copy(survivor, f"{HOME}/cluster.join", host)
+        site.enter(host, f"! {site.text(HOSTS, heading, 2).strip()} 2>&1", prints="does not vote")
+        require_served([host], "NS", [ZONE], *(f"{name}.{ZONE}" for name in THREE))
+    site.follow(survivor, "docs/reference/cluster.md", "Replace two of three hosts")
+    site.run(survivor, "test -s /var/lib/ordain/coordinator/ledger.db")
+    guide.await_ok(site)
+    guide.check(site)
+
+
 def from_sqlite(site: Site) -> None:
     heading = guide.FROM_SQLITE
     database = servers.start_database(site)
@@ -153,7 +171,8 @@ def from_sqlite(site: Site) -> None:
         guide.check(site)
     clients.compare()
     require_served(THREE, "DNSKEY", [SIGNED_ZONE], *(key for _, _, key in keys))
-    site.run("ns1", timers, r"\A\Z")
+    for host in THREE:
+        site.run(host, timers, "timer")
     pool.change_in_files(site)
     site.follow("ns1", HOSTS, heading, 4, prints="The database alone keeps the pools")
     guide.check(site)
@@ -196,5 +215,5 @@ def pool_to_database(site: Site) -> None:
 
 SCENARIOS = {
     scenario.__name__: scenario
-    for scenario in (five_and_back, transport, upgrade, from_sqlite, pool_to_database, set_up, open_api)
+    for scenario in (five_and_back, transport, upgrade, from_sqlite, pool_to_database, set_up, open_api, two_of_three_lost)
 }

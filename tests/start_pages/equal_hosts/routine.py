@@ -2,11 +2,10 @@
 
 import pages
 
-from equal_hosts import guide, pool, servers
+from equal_hosts import database_recipes, guide, pool, servers
 from equal_hosts.clients import ADDRESS, require_served
 from equal_hosts.site import ADDRESSES, CONFIG, HOME, THREE, Site
 
-BACKUP = "docs/backup-postgresql.md"
 TOKEN = "export ORDAIN_TOKEN=$(cat /etc/ordain/admin.token)"
 ZONE_FILE = f"$TTL 60\n@ SOA old.example. admin 1 3600 600 1209600 60\n@ NS old.example.\nmail A {ADDRESS}\n"
 
@@ -27,9 +26,7 @@ def set_up_with_existing_zone(site: Site) -> str:
 
 
 def drill(site: Site, database: str) -> None:
-    script = site.text(BACKUP, "Make a dump") + site.text(BACKUP, "Test a dump")
-    site.enter("db1", 'runuser -u postgres -- sh -ec "$SCRIPT"', SCRIPT=script)
-    restored = database.replace("/ordain?", "/ordain_restored?")
+    restored = database_recipes.load_own_dump(site, database)
     site.run("ns1", "ordain db drill", "the backup is usable", ORDAIN_DRILL=restored)
 
 
