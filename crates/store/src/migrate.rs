@@ -17,7 +17,7 @@ use rusqlite::{Connection, OpenFlags};
 use tokio_postgres::Client;
 
 use super::error::StoreError;
-use super::migration_files::{postgres_runner, sqlite_runner, sqlite_scripts};
+use super::migration_files::{latest, postgres_runner, sqlite_runner, sqlite_scripts};
 use super::repo::fences;
 
 /// Key of the PostgreSQL advisory lock held during migration.
@@ -98,6 +98,16 @@ pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<
         run(connection, Target::Latest)?;
     }
     token.map_or(Ok(()), |token| claim(connection, token))
+}
+
+/// The tables that both engines have at `version`. Those of a later release are unknown, so the list is empty.
+pub(super) fn table_names(version: u32) -> rusqlite::Result<Vec<String>> {
+    let reference = Connection::open_in_memory()?;
+    if version <= latest() {
+        sqlite_scripts().take(version as usize).try_for_each(|(_, sql)| reference.execute_batch(sql))?;
+    }
+    let sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'";
+    reference.prepare(sql)?.query_map([], |row| row.get(0))?.collect()
 }
 
 /// Creates the schema of `version` in an empty SQLite database.

@@ -55,7 +55,7 @@ use ordain_runtime::sync::host_lookups::HostLookups;
 use ordain_store::Store;
 use tokio::sync::Semaphore;
 
-pub(crate) use self::admin::alarms::check_backup;
+pub(crate) use self::admin::alarms::{check_backup, store_result};
 pub(crate) use self::admin::deployment::Membership;
 pub(crate) use self::admin::findings::FindingsReader;
 pub(crate) use self::admin::overview::read_overview;

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use ordain_config::Settings;
-use ordain_domain::service::problems::alarm::{BACKUP, Failure};
+use ordain_domain::service::problems::alarm::{BACKUP_COPY, Failure};
 use ordain_domain::time::Timestamp;
 use ordain_runtime::clock::Clock;
 use ordain_store::backup::Draft;
-use ordain_store::repo::admin::{alarms, backups, deployment, statuses};
+use ordain_store::repo::admin::{backups, deployment, statuses};
 use ordain_store::{Store, StoreError, Tx};
 
 use super::{BackupError, Print};
-use crate::deployment::deposit::backup::{Sent, send};
+use crate::actors::central::store_result;
+use crate::deployment::deposit::backup::send;
 use crate::deployment::open_store;
 
 /// The time between two runs of the timer.
@@ -65,43 +66,30 @@ pub fn record_backup<'a>(
         if store.is_remote() {
             place = format!("{place} on {}", config.node.host);
         }
-        let mut failure = None;
+        let own = Clock::system().now();
         if let Some(archive) = archive.filter(|_| version == Some(Store::latest_version())) {
+            let mut failure = None;
             for (server, sent) in send(&store, Clock::system(), archive).await? {
-                match sent {
-                    Sent::Stored => {
-                        print(&format!("sent to the second server {server}"));
-                        place = format!("{place}, and on {server}");
-                    }
-                    Sent::Unsupported => {
-                        print(&format!("warning: {server} keeps no backup for this server; upgrade it"))
-                    }
-                    Sent::Failed(cause) => {
-                        let reason =
-                            format!("the last backup has not reached the second server {server}: {cause}");
-                        print(&format!("warning: {reason}"));
-                        failure = Some(Failure { reason, grace: Duration::ZERO, interval: BACKUP_INTERVAL });
-                    }
+                if let Err(cause) = sent {
+                    let reason =
+                        format!("the last backup has not reached the second server {server}: {cause:#}");
+                    print(&format!("warning: {reason}"));
+                    failure = Some(Failure { reason, grace: Duration::ZERO, interval: BACKUP_INTERVAL });
+                } else {
+                    print(&format!("sent to the second server {server}"));
+                    place = format!("{place}, and on {server}");
                 }
             }
+            let failure = failure.as_ref().filter(|_| !config.backup.external);
+            store.transact(|tx| Box::pin(store_result(tx, BACKUP_COPY, failure, own))).await?;
         }
-        let own = Clock::system().now();
-        Ok(store.transact(|tx| Box::pin(record(tx, &place, failure.as_ref(), own))).await?)
+        Ok(store.transact(|tx| Box::pin(record(tx, &place, own))).await?)
     })
 }
 
-async fn record(
-    tx: &mut dyn Tx,
-    place: &str,
-    failure: Option<&Failure>,
-    own: Timestamp,
-) -> Result<(), StoreError> {
+async fn record(tx: &mut dyn Tx, place: &str, own: Timestamp) -> Result<(), StoreError> {
     let now = statuses::now(tx, own).await?;
-    backups::record(tx, place, now).await?;
-    match failure {
-        Some(failure) => alarms::fail(tx, BACKUP, failure, now).await,
-        None => Ok(()),
-    }
+    backups::record(tx, place, now).await
 }
 
 /// Records in a restored database the backup that it came from, since no backup contains its own record. The last

@@ -40,37 +40,36 @@ const PIECES_PER_WRITE: usize = 16;
 /// 1 GiB.
 const MAX_PIECES: u32 = 65_536;
 
-pub(in crate::deployment) enum Sent {
-    Stored,
-    /// The server keeps no deposits.
-    Unsupported,
-    Failed(String),
-}
-
 /// A deposit's head. It is stored data, so a new field needs a default.
 #[derive(Default, Serialize, Deserialize)]
 struct Head {
-    /// Counts the attempts to send a backup. It serves as the expiry of their pieces, so the last write of an attempt
-    /// deletes all earlier ones. A new attempt also makes the next write of a running one fail.
+    /// Counts the attempts to send a backup, so that a new one makes the next write of a running one fail.
     attempt: i64,
+    /// Counts the complete backups. It serves as the expiry of their pieces, so completing one deletes the previous one.
+    number: i64,
     /// An encrypted [`Manifest`].
     complete: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
 struct Manifest {
-    attempt: i64,
+    number: i64,
     pieces: u32,
     made_at: Timestamp,
 }
 
 impl Manifest {
-    fn piece_name(&self, number: u32) -> String {
-        format!("{:020} {number:010}", self.attempt)
+    /// Sorts after the pieces of earlier backups, and before its own.
+    fn prefix(&self) -> String {
+        format!("{:020}", self.number)
     }
 
-    fn piece_context(&self, id: &str, number: u32) -> String {
-        format!("{id} {} {}", self.made_at.micros(), self.piece_name(number))
+    fn piece_name(&self, piece: u32) -> String {
+        format!("{} {piece:010}", self.prefix())
+    }
+
+    fn piece_context(&self, id: &str, piece: u32) -> String {
+        format!("{id} {} {}", self.made_at.micros(), self.piece_name(piece))
     }
 }
 
@@ -79,17 +78,16 @@ pub(in crate::deployment) async fn send(
     store: &Store,
     clock: Clock,
     file: &Path,
-) -> Result<Vec<(String, Sent)>, StoreError> {
+) -> Result<Vec<(String, anyhow::Result<()>)>, StoreError> {
     let mut outcomes = Vec::new();
     for server in second_servers(store, clock, &PendingFiles::new()).await? {
-        let sent = send_to(&server, store, clock, file).await;
-        outcomes.push((server.name(), sent.unwrap_or_else(|error| Sent::Failed(format!("{error:#}")))));
+        outcomes.push((server.name(), send_to(&server, store, clock, file).await));
     }
     Ok(outcomes)
 }
 
-async fn send_to(server: &SecondServer, store: &Store, clock: Clock, file: &Path) -> anyhow::Result<Sent> {
-    let Some(shown) = server.head().await? else { return Ok(Sent::Unsupported) };
+async fn send_to(server: &SecondServer, store: &Store, clock: Clock, file: &Path) -> anyhow::Result<()> {
+    let shown = server.head().await?.context("its release keeps none, so upgrade it")?;
     let incarnation = store.read(|tx| Box::pin(recovery::incarnation(tx, clock.now()))).await?;
     let marks = store.read(|tx| Box::pin(recovery::compare(tx, shown.head.mark))).await?;
     ensure!(
@@ -103,8 +101,10 @@ async fn send_to(server: &SecondServer, store: &Store, clock: Clock, file: &Path
 
     let mut upload = Upload::open(&server.target, &id, clock).await?;
     let previous: Head = serde_json::from_str(&upload.stored).unwrap_or_default();
-    let head = Head { attempt: previous.attempt.saturating_add(1), complete: previous.complete };
-    let mut manifest = Manifest { attempt: head.attempt, pieces: 0, made_at: clock.now() };
+    let head = Head { attempt: previous.attempt.saturating_add(1), ..previous };
+    let number = head.number.saturating_add(1);
+    let mut manifest = Manifest { number, pieces: 0, made_at: clock.now() };
+    upload.delete_after(&head, &manifest.prefix()).await?;
     let mut compressed = ZlibEncoder::new(File::open(file)?, Compression::default());
     let mut entries = Vec::new();
     loop {
@@ -115,16 +115,14 @@ async fn send_to(server: &SecondServer, store: &Store, clock: Clock, file: &Path
         ensure!(manifest.pieces < MAX_PIECES, "it takes at most 1 GiB of a compressed backup");
         let sealed = server.vault.seal_bytes(&manifest.piece_context(&id, manifest.pieces), &piece)?;
         let name = manifest.piece_name(manifest.pieces);
-        entries.push(Entry { name, sealed: Some(sealed), expires_at: Some(head.attempt) });
+        entries.push(Entry { name, sealed: Some(sealed), expires_at: Some(number) });
         manifest.pieces += 1;
         if entries.len() == PIECES_PER_WRITE {
-            // The pieces of attempts that have failed go with the next complete one.
             upload.write(&head, 0, std::mem::take(&mut entries)).await?;
         }
     }
     let complete = Some(server.vault.seal_bytes(&id, &serde_json::to_vec(&manifest)?)?);
-    upload.write(&Head { complete, ..head }, head.attempt, entries).await?;
-    Ok(Sent::Stored)
+    upload.write(&Head { number, complete, ..head }, number, entries).await
 }
 
 struct Upload {
@@ -140,7 +138,20 @@ impl Upload {
         Ok(Self { client, stored })
     }
 
-    /// Also deletes the pieces of the attempts before `oldest_kept`.
+    /// Deletes what an attempt that has failed has left, which could otherwise take the room of the next.
+    async fn delete_after(&mut self, head: &Head, prefix: &str) -> anyhow::Result<()> {
+        for _ in 0..MAX_PIECES {
+            let left = self.client.read(Some(prefix)).await?.unwrap_or_default().entries;
+            if left.is_empty() {
+                break;
+            }
+            self.write(head, 0, left.into_iter().map(|entry| Entry { sealed: None, ..entry }).collect())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Also deletes the pieces of the backups before `oldest_kept`.
     async fn write(&mut self, head: &Head, oldest_kept: i64, entries: Vec<Entry>) -> anyhow::Result<()> {
         let head = serde_json::to_string(head)?;
         let change = Change { expected_head: self.stored.clone(), head, time: oldest_kept, entries };
@@ -196,7 +207,7 @@ async fn download(
 ) -> anyhow::Result<()> {
     const DAMAGED: &str = "it is damaged";
     let mut decoder = ZlibDecoder::new(file);
-    let mut after = format!("{:020}", manifest.attempt);
+    let mut after = manifest.prefix();
     let mut number = 0;
     while number < manifest.pieces {
         let entries = client.read(Some(&after)).await?.unwrap_or_default().entries;

@@ -123,7 +123,7 @@ impl Site {
 
 /// The file that a restore has named as the old database.
 pub(super) fn old_database(printed: &str) -> &str {
-    printed.lines().find_map(|line| line.strip_prefix("the old database is now ")).unwrap()
+    printed.lines().find_map(|line| line.strip_prefix("the old database is saved as ")).unwrap()
 }
 
 #[tokio::test]
@@ -143,6 +143,10 @@ async fn backup_under_writes_restores_to_the_same_answers_and_can_be_undone() {
     assert!(site.names().contains(&String::from("late")));
     assert_eq!(site.schema().await, schema);
 
+    // A transaction that stays open must not keep the restore from its locks.
+    let (idle, connection) = tokio_postgres::connect(&site.url, tokio_postgres::NoTls).await.unwrap();
+    tokio::spawn(connection);
+    idle.batch_execute("BEGIN; DELETE FROM tlds").await.unwrap();
     let (printed, during) = site.run_under_writes("db restore backup.db", "during");
     assert!(printed.contains("the hosts go back to it"), "{printed}");
     until_async("the backup's answers", async || {
@@ -219,6 +223,24 @@ async fn restore_that_fails_changes_nothing() {
     assert_eq!(site.schema().await, schema);
     site.add("after");
     assert!(site.names().contains(&String::from("late")) && site.is_served("late").await);
+}
+
+#[tokio::test]
+async fn incomplete_or_foreign_database_is_neither_backed_up_nor_replaced() {
+    let mut site = Site::start().await;
+    site.run("db backup backup.db").unwrap();
+    site.server.terminate();
+    let database = site.database().await;
+    database.batch_execute("ALTER TABLE tlds OWNER TO ordain").await.unwrap();
+    assert!(site.run("db backup other.db").unwrap_err().contains("its table tlds is missing, or"));
+    for (change, cause) in [
+        ("UPDATE deployment SET database_id = 'production'", "the zones of another deployment"),
+        ("DROP TABLE zones CASCADE", "not all of Ordain's"),
+    ] {
+        database.batch_execute(change).await.unwrap();
+        let text = site.run("db restore backup.db").unwrap_err();
+        assert!(text.contains(cause), "{text}");
+    }
 }
 
 #[tokio::test]

@@ -79,7 +79,7 @@ def restore_once(clients: Clients, number: int, back_up: Callable[[], str]) -> s
     until(lambda: require_served(THREE, "A", [f"www.{deleted}"], ADDRESS))
     until(lambda: require_served(THREE, "A", [late, f"www.{new}"]))
     guide.await_ok(site)
-    return re.findall("the old database is now (.*)", printed)[0]
+    return re.findall("the old database is saved as (.*)", printed)[0]
 
 
 def undo_restore(clients: Clients, old_database: str, number: int) -> None:

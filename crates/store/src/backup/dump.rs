@@ -109,7 +109,7 @@ pub struct Dump {
     file: Connection,
     pub(crate) version: u32,
     pub database_id: Option<String>,
-    pub(crate) tables: Vec<Table>,
+    tables: Vec<Table>,
 }
 
 impl Dump {

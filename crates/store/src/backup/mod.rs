@@ -82,12 +82,17 @@ impl Draft {
         self.file.path()
     }
 
+    /// Fails if this many bytes would leave the draft's disk nearly full.
+    pub fn expect_room(&self, bytes: u64) -> io::Result<()> {
+        expect_room(self.path(), bytes)
+    }
+
     /// Fills the draft from a SQLite file, unless that would leave its disk nearly full.
     pub fn copy_sqlite(&self, database: &Path) -> io::Result<()> {
         let sql = "SELECT (page_count - freelist_count) * page_size \
                    FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
         let size = open(database).and_then(|source| source.query_row(sql, [], |row| row.get::<_, i64>(0)));
-        expect_room(self.path(), size.map_err(|error| other(&error))?.unsigned_abs())?;
+        self.expect_room(size.map_err(|error| other(&error))?.unsigned_abs())?;
         self.vacuum_from(database)
     }
 

@@ -12,7 +12,6 @@ use rusqlite::{Connection, params_from_iter};
 use super::BackupFailure;
 use super::dump::{Dump, Table, damaged, quoted};
 use crate::migrate;
-use crate::sqlite_file::has_table;
 
 /// A signature, flags and the length of an extension begin each table.
 const HEADER_BYTES: usize = 19;
@@ -32,11 +31,8 @@ impl Dump {
         for (kind, name, _) in &later {
             database.execute_batch(&format!("DROP {kind} {}", quoted(name)))?;
         }
-        for table in &self.tables {
-            // The database may have had an operator's own tables too.
-            if has_table(&database, &table.name)? {
-                self.load(table, &database)?;
-            }
+        for name in migrate::table_names(self.version)? {
+            self.load(self.table(&name)?, &database)?;
         }
         for (_, _, definition) in &later {
             database.execute_batch(definition)?;

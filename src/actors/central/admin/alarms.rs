@@ -133,7 +133,7 @@ impl Handle<FindNotifyKeys> for CentralService {
     }
 }
 
-pub(super) async fn store_result(
+pub(crate) async fn store_result(
     tx: &mut dyn Tx,
     subject: &str,
     failure: Option<&Failure>,

@@ -14,7 +14,7 @@ use ordain_domain::pool::Pool;
 use ordain_domain::pool::ns_addresses::not_joined;
 use ordain_domain::service::guards::clock;
 use ordain_domain::service::instances::verdict::{self, MAX_MISSED_HEARTBEATS};
-use ordain_domain::service::problems::alarm::{self, BACKUP, GRACE_HEARTBEATS};
+use ordain_domain::service::problems::alarm::{self, BACKUP, BACKUP_COPY, GRACE_HEARTBEATS};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::service::problems::{causes, lost_hosts, servers, setup, units};
@@ -84,6 +84,7 @@ impl FindingsReader {
 
         let raised = alarms::raised(tx, now).await?;
         found.extend(raised.get(BACKUP).map(|overdue| alarm::backup_finding(&overdue.reason)));
+        found.extend(raised.get(BACKUP_COPY).map(|unsent| alarm::backup_copy_finding(&unsent.reason)));
         let mut failing = overview::failing(tx).await?;
         failing.retain(|one| one.since <= heartbeats_ago(one.grace()));
         let mut reported = Vec::new();

@@ -5,6 +5,8 @@
 //! - Writers wait from before the present tables are read until they are gone, so the file that keeps them lacks nothing.
 //! - The loss is recorded before anything lifts the backup's mark. Otherwise the hosts would take it for current.
 
+use std::fmt::Display;
+
 use ordain_runtime::clock::Clock;
 use ordain_store::backup::{Draft, Dump, Replacement};
 use ordain_store::repo::admin::deployment;
@@ -18,10 +20,12 @@ use crate::actors::central::repair::restore::notice_lost;
 use crate::actors::central::repair::saving::Saver;
 use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::backups::ledger::{self, Survivors};
-use crate::deployment::backups::{BackupError, failed, failed_with, open_dump};
+use crate::deployment::backups::{BackupError, failed_with, open_dump};
 use crate::deployment::deposit::Deposit;
 use crate::deployment::served_database::{self, ServedDatabase};
 use crate::deployment::{Dependencies, open_store};
+
+const USE_EMPTY_DATABASE: &str = "check [database] url, or restore into an empty database";
 
 impl Restore<'_> {
     pub(super) async fn replace_postgres(&self) -> Result<(), BackupError> {
@@ -31,7 +35,7 @@ impl Restore<'_> {
             ));
         };
         let present = open_store(self.config).await?;
-        self.expect_own(&present, &dump).await?;
+        self.expect_replaceable(&present, &dump).await?;
         let replacement = Replacement::begin(&present).await.map_err(|error| refused(error.to_string()))?;
         let outcome = self.replace_tables(&present, &dump, &replacement).await;
         replacement.end().await;
@@ -40,25 +44,32 @@ impl Restore<'_> {
             BackupError::Store(StoreError::Unsettled { .. }) => {
                 BackupError::Refused(format!("{error}; `ordain status` names the backup if it was restored"))
             }
-            _ => refused(error.to_string()),
+            _ => refused(format!("{error}; if the database is damaged, restore into an empty one")),
         })
     }
 
-    /// Fails if the database has another schema version, or if it or this host belongs to another deployment.
-    async fn expect_own(&self, present: &Store, dump: &Dump) -> Result<(), BackupError> {
-        if present.schema_version().await?.is_some() && has_schema(present).await? {
+    /// Fails unless the database is empty, or this release's and the backup's own. So must this host be.
+    async fn expect_replaceable(&self, present: &Store, dump: &Dump) -> Result<(), BackupError> {
+        if has_schema(present).await? {
             present.expect_schema().await?;
+        } else if present.read(|tx| Box::pin(deployment::is_used(tx, false))).await? {
+            return Err(refused(format!(
+                "the database has tables, but not all of Ordain's; {USE_EMPTY_DATABASE}"
+            )));
+        }
+        let is_other =
+            |id: Option<String>| id.is_some() && dump.database_id.is_some() && id != dump.database_id;
+        if is_other(ServedDatabase::load(self.config).id) {
+            return Err(refused(
+                "that backup is of another deployment than the one that this host has served; to use it, restore it \
+                 from a host that has served no zones",
+            ));
         }
         let found = served_database::read(present).await?;
-        // A host that refuses the present database waits for the right backup.
-        let own = ServedDatabase::load(self.config)
-            .id
-            .or(found.deployment.filter(|_| found.has_zones == Some(true)));
-        if own.is_some() && dump.database_id.is_some() && own != dump.database_id {
-            return Err(refused(
-                "that backup is of another deployment than the one that is served here; to use it, restore it into an \
-                 empty database, from a host that has served no zones",
-            ));
+        if found.has_zones == Some(true) && is_other(found.deployment) {
+            return Err(refused(format!(
+                "the database has the zones of another deployment; {USE_EMPTY_DATABASE}"
+            )));
         }
         Ok(())
     }
@@ -70,6 +81,19 @@ impl Restore<'_> {
         replacement: &Replacement,
     ) -> Result<(), BackupError> {
         let Self { file, origin, options, print, .. } = self;
+        let aside =
+            &file.with_file_name(format!("ordain-before-restore-{}.db", Clock::system().now().millis()));
+        let unsaved = |cause: &dyn Display| {
+            refused(format!("cannot save the present database as {}: {cause}", aside.display()))
+        };
+        let mut draft = None;
+        if has_schema(present).await? {
+            // Before the long load, and also in a dry run. The backup's size is the best guess of what is needed.
+            let made = draft.insert(Draft::for_file(aside).map_err(|error| unsaved(&error))?);
+            file.metadata()
+                .and_then(|backup| made.expect_room(backup.len()))
+                .map_err(|error| unsaved(&error))?;
+        }
         let backup = replacement.load(dump).await.map_err(failed_with("use the backup", file))?;
         if !options.dry_run {
             replacement.stop_writes().await?;
@@ -81,15 +105,11 @@ impl Restore<'_> {
             return Ok(());
         }
         if replaced.is_some() {
-            let aside =
-                &file.with_file_name(format!("ordain-before-restore-{}.db", Clock::system().now().millis()));
-            let unsaved = |cause: &dyn std::fmt::Display| {
-                refused(format!("cannot save the present database as {}: {cause}", aside.display()))
-            };
-            let draft = Draft::for_file(aside).map_err(|error| unsaved(&error))?;
+            // A host without a state folder may have created the schema meanwhile.
+            let draft = draft.map_or_else(|| Draft::for_file(aside), Ok).map_err(|error| unsaved(&error))?;
             replacement.save_present(&draft).await.map_err(|error| unsaved(&error))?;
-            draft.finish(aside).map_err(failed("write", aside))?;
-            print(&format!("the old database is now {}", aside.display()));
+            draft.finish(aside).map_err(|error| unsaved(&error))?;
+            print(&format!("the old database is saved as {}", aside.display()));
         }
         replacement.commit().await?;
         print(&match is_deliberate {

@@ -47,7 +47,7 @@ fn attempt(host: &Host, arguments: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-fn status(host: &Host) -> String {
+pub(super) fn status(host: &Host) -> String {
     attempt(host, "status").1
 }
 

@@ -2,6 +2,7 @@
 
 use hickory_proto::rr::RecordType;
 
+use super::accidents::status;
 use super::{Host, ask};
 use crate::support::wait::until_async;
 
@@ -41,8 +42,14 @@ async fn lost_first_server_is_rebuilt_from_the_second_servers_copy() {
     ns2.terminate();
     assert!(first.run(0, BACKUP, "").contains("has not reached the second server"));
     ns2.start_again();
+    // This backup is not sent, so it must not end the alarm.
+    first.run(0, "db backup plain.db", "");
+    let abandoned = "INSERT INTO deposit_entries SELECT id, '00000000000000000002 0000009999', 'abandoned', 2 \
+                     FROM deposits WHERE id LIKE 'backup-%' RETURNING 1";
+    on_second::<i64>(&second, abandoned);
     assert!(first.run(1, "status", "").contains("has not reached the second server"));
     first.run(0, BACKUP, "");
+    assert!(!status(&first).contains("has not reached"));
     let pieces = "SELECT COUNT(DISTINCT expires_at) FROM deposit_entries WHERE deposit_id LIKE 'backup-%'";
     assert_eq!(on_second::<i64>(&second, pieces), 1, "the earlier backup remains");
     let plain = "SELECT COUNT(*) FROM deposit_entries WHERE deposit_id LIKE 'backup-%' AND sealed NOT LIKE 'sealed:%'";

@@ -17,6 +17,8 @@ use crate::time::Timestamp;
 
 /// The subject of the alarm for an overdue backup.
 pub const BACKUP: &str = "backup";
+/// The subject of the alarm for a backup that the second server lacks. Only a backup that reaches it ends this one.
+pub const BACKUP_COPY: &str = "backup copy";
 /// A restart or a reload briefly causes some of the states that are reported as problems. Such a state is reported only
 /// after it has lasted this many heartbeat intervals, which is one minute by default.
 pub const GRACE_HEARTBEATS: u32 = 6;
@@ -72,6 +74,12 @@ pub fn backup_finding(reason: &str) -> Finding {
                `systemctl enable --now ordain-db-backup.timer` turns the package's on. If another program makes the \
                backups, set [backup] external = true";
     Finding::new(Check::Backup, reason, fix)
+}
+
+pub fn backup_copy_finding(reason: &str) -> Finding {
+    let fix = "correct that, and run `systemctl start ordain-db-backup.service` or `ordain db backup FILE --archive`. If \
+               another program copies the backups, first set [backup] external = true";
+    Finding::new(Check::Backup, reason, fix).about(BACKUP_COPY)
 }
 
 /// The finding for the disk of `folder`, if it is nearly full.

@@ -15,10 +15,10 @@ use crate::backup::{BackupFailure, Draft};
 use crate::error::StoreError;
 use crate::migrate;
 
-/// Ordain's tables are those beside the schema history that have its owner.
-const TABLES: &str = "SELECT t.relname::text FROM pg_class t \
-    JOIN pg_class h ON h.relnamespace = t.relnamespace AND h.relowner = t.relowner \
-    WHERE h.oid = to_regclass('refinery_schema_history') AND t.relkind = 'r' AND t.oid <> h.oid ORDER BY 1";
+/// The tables beside the schema history that the role can read, whoever owns them.
+const TABLES: &str = "SELECT t.relname::text FROM pg_class t JOIN pg_class h ON h.relnamespace = t.relnamespace \
+    WHERE h.oid = to_regclass('refinery_schema_history') AND t.relkind = 'r' AND t.oid <> h.oid \
+    AND has_table_privilege(t.oid, 'SELECT') ORDER BY 1";
 const COLUMNS: &str = "SELECT attname::text, format_type(atttypid, NULL) FROM pg_attribute \
     WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum";
 /// Statements take as long as their tables need. The server still ends the session of a process that has died or hangs,
@@ -84,9 +84,15 @@ impl Session {
         let Some(version) = migrate::postgres_version(&self.client).await? else {
             return Err(StoreError::Unavailable { reason: String::from("it is empty") }.into());
         };
+        let tables = self.tables().await?;
+        // Such a backup could not be restored, and would displace those that can.
+        if let Some(name) = migrate::table_names(version)?.into_iter().find(|name| !tables.contains(name)) {
+            let reason = format!("its table {name} is missing, or the role may not read it");
+            return Err(StoreError::Unavailable { reason }.into());
+        }
         let mut writer = Writer::new(draft)?;
         let mut database_id = None;
-        for name in self.tables().await? {
+        for name in tables {
             if name == "deployment" {
                 database_id = self.texts("SELECT database_id FROM deployment", &[]).await?.pop();
             }

@@ -28,9 +28,15 @@ const LOCK_KEY: i64 = 8_029_462_309_906_120_708;
 /// Shorter than PostgreSQL's `deadlock_timeout`, so that the restore gives way and no request fails by a deadlock.
 const LOCK_ATTEMPT: &str = "SET LOCAL lock_timeout = '500ms'; SAVEPOINT locking";
 const MAX_LOCK_TIME: Duration = Duration::from_secs(60);
+/// After this time, the role's other sessions are ended if they still keep the restore from its locks.
+const PATIENCE: Duration = Duration::from_secs(5);
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 const END_OTHER_SESSIONS: &str = "SELECT pg_stat_clear_snapshot(); SELECT pg_terminate_backend(pid) \
     FROM pg_stat_activity WHERE datname = current_database() AND usename = session_user AND pid <> pg_backend_pid()";
+
+/// The present tables that those of the schema `$1` replace. Writers lock `zones` first, so the restore must too.
+const REPLACED_TABLES: &str = "SELECT relname::text FROM pg_class WHERE relnamespace = to_regnamespace($1) \
+    AND relkind = 'r' AND to_regclass(quote_ident(relname)) IS NOT NULL ORDER BY relname <> 'zones', relname";
 
 /// What keeps the role from replacing the tables.
 const OBSTACLES: &str = "SELECT format('the role %I may not create a schema; run `GRANT CREATE ON DATABASE %I TO %I`', \
@@ -134,7 +140,9 @@ impl Replacement {
     /// Makes all writers of the present tables wait until the end. Readers go on.
     pub async fn stop_writes(&self) -> Result<(), StoreError> {
         self.session.run("BEGIN").await?;
-        self.lock("EXCLUSIVE", "").await
+        // This delays no writer, and waits long enough for PostgreSQL to cancel an autovacuum.
+        self.session.lock(&self.replaced_tables().await?, "SHARE UPDATE EXCLUSIVE").await?;
+        self.lock("EXCLUSIVE", PATIENCE).await
     }
 
     /// Writes a backup of the present tables.
@@ -148,7 +156,7 @@ impl Replacement {
     /// Only after [`StoreError::Unsettled`] may the exchange have happened.
     pub async fn commit(&self) -> Result<(), StoreError> {
         // The waiting writers have locks of readers too, and would keep those.
-        self.lock("ACCESS EXCLUSIVE", END_OTHER_SESSIONS).await?;
+        self.lock("ACCESS EXCLUSIVE", Duration::ZERO).await?;
         self.session.run(&self.session.texts(EXCHANGE_STEPS, &[&SCHEMA]).await?.join("; ")).await?;
         self.session.run(END_OTHER_SESSIONS).await?;
         self.session.run("COMMIT").await.map_err(|error| StoreError::Unsettled { reason: error.to_string() })
@@ -164,16 +172,22 @@ impl Replacement {
         }
     }
 
-    /// Locks all present tables. `before` runs at the start of each attempt.
-    async fn lock(&self, mode: &str, before: &str) -> Result<(), StoreError> {
-        let tables = self.session.tables().await?;
-        let deadline = Instant::now() + MAX_LOCK_TIME;
+    async fn replaced_tables(&self) -> Result<Vec<String>, StoreError> {
+        self.session.texts(REPLACED_TABLES, &[&SCHEMA]).await
+    }
+
+    /// Locks the present tables. After `patience`, each attempt first ends the role's other sessions.
+    async fn lock(&self, mode: &str, patience: Duration) -> Result<(), StoreError> {
+        let tables = self.replaced_tables().await?;
+        let begun = Instant::now();
         self.session.run(LOCK_ATTEMPT).await?;
         loop {
-            self.session.run(before).await?;
+            if begun.elapsed() >= patience {
+                self.session.run(END_OTHER_SESSIONS).await?;
+            }
             match self.session.lock(&tables, mode).await {
                 Ok(()) => return self.session.run("RELEASE locking; SET LOCAL lock_timeout = '10s'").await,
-                Err(error) if Instant::now() >= deadline => {
+                Err(error) if begun.elapsed() >= MAX_LOCK_TIME => {
                     let reason =
                         format!("another session, such as a running `pg_dump`, holds a table ({error})");
                     return Err(StoreError::Unavailable { reason });

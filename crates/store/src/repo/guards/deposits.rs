@@ -39,8 +39,10 @@ pub async fn expect_room(tx: &mut dyn Tx, entries: &[Entry]) -> Result<(), Store
     if tx.dialect() != Dialect::Sqlite || bytes == 0 {
         return Ok(());
     }
-    let sql = "SELECT file FROM pragma_database_list WHERE name = 'main'";
-    let Some(mut row) = tx.row(sql, args![]).await? else { return Ok(()) };
+    // The file need not grow while it has free pages, as those of an earlier backup.
+    let sql = "SELECT file FROM pragma_database_list, pragma_freelist_count, pragma_page_size \
+               WHERE name = 'main' AND freelist_count * page_size < $1";
+    let Some(mut row) = tx.row(sql, args![bytes as u64]).await? else { return Ok(()) };
     backup::expect_room(Path::new(&row.text("file")?), bytes as u64)
         .map_err(|error| StoreError::Unavailable { reason: error.to_string() })
 }
