@@ -135,3 +135,19 @@ async fn removal_that_would_lose_quorum_is_refused() {
     assert_eq!(voters(&machines.node(leader).status()), 2);
     token(machines.node(other)).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn leader_without_a_majority_claims_no_new_node() {
+    let mut machines = Machines::cluster(3).await;
+    let leader = machines.led().await;
+    let lost = others(&machines, leader);
+    for number in &lost {
+        machines.kill(*number, true).await;
+    }
+    let new = lost[0];
+    machines.machines[new].disk = coordinator::testing::MemoryDisk::default();
+    machines.start(new).await;
+    let peer = machines.machines[new].peer.clone();
+    assert!(machines.node(leader).operate(Operation::Add { peer }).await.is_err());
+    assert_eq!(machines.node(new).identity().cluster, None);
+}

@@ -107,6 +107,10 @@ impl Node {
         let found = self.identify_for(&peer, cluster).await?;
         self.refuse_copy(&peer, &found).await?;
         let id = found.node;
+        if found.cluster.is_none() {
+            // A leader without a majority would bind the new node to a cluster that may be lost for good.
+            self.catch_up().await.map_err(failed)?;
+        }
         let claim = self.rpc_client.send(Some(id), &peer, Request::Claim(cluster), self.timing.limit).await;
         claim.map_err(|error| unreachable_peer(&peer, &error))?;
         self.set_nodes([(id, peer)].into()).await?;
