@@ -84,7 +84,10 @@ impl Restore<'_> {
         let aside =
             &file.with_file_name(format!("ordain-before-restore-{}.db", Clock::system().now().millis()));
         let unsaved = |cause: &dyn Display| {
-            refused(format!("cannot save the present database as {}: {cause}", aside.display()))
+            refused(format!(
+                "cannot save the present database as {}: {cause}; copy the backup to a folder that has room",
+                aside.display()
+            ))
         };
         let mut draft = None;
         if has_schema(present).await? {

@@ -182,8 +182,9 @@ pub fn foreign_finding(location: &str) -> Finding {
 /// The finding of a host that has served zones, beside an empty database at `location`.
 pub fn empty_replacement_finding(location: &str, is_postgres: bool) -> Finding {
     let fix = if is_postgres {
-        "restore a dump into it with `pg_restore` (without --jobs), and this host resumes once that has finished. \
-         If [database] url is wrong, correct it. Without a dump, run `ordain db accept-empty` here"
+        "run `ordain db restore FILE` with the newest backup, as from /var/lib/ordain/backups, or load a dump with \
+         `pg_restore` (without --jobs). This host then resumes. If [database] url is wrong, correct it. Without a \
+         backup, run `ordain db accept-empty` here"
     } else {
         "stop Ordain, and run `ordain db restore FILE`. If [database] url is wrong, correct it. Without a backup, \
          run `ordain db accept-empty`, which recovers what a second server has"

@@ -100,7 +100,7 @@ pub fn lacks_room_for_backup(needed: u64, free: u64, size: u64) -> Option<String
     let reserve = BACKUP_RESERVE_BYTES.min(size / 10);
     (size > 0 && free < needed.saturating_add(reserve)).then(|| {
         format!(
-            "the backup would leave less than {} MiB free on that disk; free space there, or keep fewer backups",
+            "the backup would leave less than {} MiB free on that disk; free space there, as by deleting old backups",
             reserve >> 20
         )
     })
