@@ -99,7 +99,7 @@ follow_the_second_day() {
     on first "test -e $timer"
     expect "root:ordain 640 root:ordain 640 root:ordain 640 root:root 600 ordain:ordain 600" \
         "$(stat -c '%U:%G %a' /etc/ordain/{ordain.toml,pools.yaml,ns2.example.org.pem,admin.token} /var/lib/ordain/ordain.db | xargs)"
-    eventually answers "$second" new.example.org 192.0.2.2
+    eventually answers "$first" new.example.org 192.0.2.3
     expect_served "$first" "ns1.example.org. ns2.example.org."
     expect_in_step "$first" 192.0.2.4
 
