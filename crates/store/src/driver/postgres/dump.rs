@@ -15,7 +15,7 @@ use crate::backup::{BackupFailure, Draft};
 use crate::error::StoreError;
 use crate::migrate;
 
-/// The tables beside the schema history that the role can read, whoever owns them.
+/// Lists the readable tables in the schema that has the migration history. A table with another owner counts too.
 const TABLES: &str = "SELECT t.relname::text FROM pg_class t JOIN pg_class h ON h.relnamespace = t.relnamespace \
     WHERE h.oid = to_regclass('refinery_schema_history') AND t.relkind = 'r' AND t.oid <> h.oid \
     AND has_table_privilege(t.oid, 'SELECT') ORDER BY 1";
