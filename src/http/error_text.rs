@@ -40,7 +40,8 @@ fn of_type(kind: &str) -> Option<&'static str> {
         "not_found" => "The path lacks an id",
         "request_timeout" => "The request body did not arrive in time",
         "request_too_large" => {
-            "Request body is too large. See [api] max_request_body_size and max_import_size."
+            "Request body is too large. See [api] max_request_body_size and max_import_size. A change set may have 24 MiB, \
+             or 1 KiB for each of [central] max_changeset_items if that is set."
         }
         "timeout" => "The request did not finish before its deadline",
         "too_many_requests" => "The rate limit is exceeded; retry later",

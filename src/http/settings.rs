@@ -9,6 +9,10 @@ use ordain_domain::dns::record_type::RecordType;
 
 /// Body size allowance per changeset item.
 const BYTES_PER_ITEM: usize = 1024;
+/// Keeps a change set small enough for a message.
+const MAX_CHANGESET_BYTES: usize = 24 << 20;
+/// The items for which a body that is parsed as a whole has room by default. Its tree takes many times its size.
+const BULK_ITEMS: usize = 1000;
 /// The body of a sign-in is read before its sender is known.
 pub(super) const MAX_SIGN_IN_BYTES: usize = 16 << 10;
 
@@ -35,6 +39,8 @@ pub struct ApiSettings {
     pub max_changeset_items: usize,
     /// Maximum changeset body size, in bytes.
     pub max_changeset_body: usize,
+    /// Maximum size of a body with many items that is parsed as a whole, in bytes.
+    pub max_bulk_body: usize,
     /// Maximum zone import body size, in bytes.
     pub max_import: usize,
     /// Timeout for reading the request head, and separately for the body.
@@ -75,6 +81,10 @@ pub struct ApiSettings {
     pub max_recordset_name_length: usize,
 }
 
+fn body_for(items: usize) -> usize {
+    items.saturating_mul(BYTES_PER_ITEM).min(MAX_CHANGESET_BYTES)
+}
+
 impl From<&Settings> for ApiSettings {
     fn from(config: &Settings) -> Self {
         let (api, central) = (&config.api, &config.central);
@@ -90,10 +100,12 @@ impl From<&Settings> for ApiSettings {
             default_limit: api.default_limit_v2.into(),
             max_limit: api.max_limit_v2.into(),
             max_body: api.max_request_body_size,
-            max_changeset_items: central.max_changeset_items,
-            max_changeset_body: api
-                .max_request_body_size
-                .max(central.max_changeset_items.saturating_mul(BYTES_PER_ITEM)),
+            max_changeset_items: central.changeset_limit(),
+            max_changeset_body: api.max_request_body_size.max(body_for(central.changeset_limit())),
+            max_bulk_body: api.max_request_body_size.max(body_for(match central.max_changeset_items {
+                0 => BULK_ITEMS,
+                items => items,
+            })),
             max_import: api.max_import_size.max(api.max_request_body_size),
             client_timeout: api.client_request_timeout,
             keep_alive: api.keep_alive,
@@ -126,12 +138,13 @@ impl ApiSettings {
         let path = path.trim_end_matches('/');
         if path.ends_with("/zones/tasks/imports") || path.ends_with("/zones/tasks/plan") {
             self.max_import
-        } else if path.starts_with("/v2/zones/")
-            && (path.ends_with("/changesets") || path.ends_with("/plans"))
+        } else if path.starts_with("/v2/zones/") && path.ends_with("/changesets") {
+            self.max_changeset_body
+        } else if path.starts_with("/v2/zones/") && path.ends_with("/plans")
             || path.starts_with("/api/v1/servers/localhost/zones")
             || path.starts_with("/v2/deposits/")
         {
-            self.max_changeset_body
+            self.max_bulk_body
         } else if path.starts_with("/identity/") {
             MAX_SIGN_IN_BYTES
         } else {

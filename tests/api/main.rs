@@ -20,6 +20,7 @@ mod gophercloud;
 mod history;
 mod import_reports;
 mod journal;
+mod large_edits;
 mod large_requests;
 mod moving_in;
 mod names;

@@ -64,6 +64,7 @@ const ALL: &[Files] = files![
     "V0039__recovery",
     "V0040__ledger",
     "V0041__saved_versions",
+    "V0042__unserved_changes",
 ];
 
 /// The latest schema version in this build.

@@ -12,6 +12,7 @@ use ordain_domain::service::problems::fault_kinds;
 use ordain_domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
 use ordain_domain::violation::{PathElement, ValidatorValue, Violation};
 use ordain_domain::zone::Zone;
+use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::ownership::Refusal;
 use ordain_domain::zone::task::TaskKind;
 
@@ -363,6 +364,10 @@ pub(super) fn serial_mismatch(zone: &Zone) -> Fault {
     )
 }
 
+pub(super) fn zone_ttl_mismatch(zone: &Zone) -> Fault {
+    precondition_failed("version_mismatch", format!("The TTL of the zone has been changed to {}", zone.ttl))
+}
+
 pub(super) fn version_mismatch(version: u64) -> Fault {
     precondition_failed("version_mismatch", format!("The version of the recordset is {version}"))
 }
@@ -392,6 +397,15 @@ pub(super) fn serial_out_of_reach(serial: Serial) -> Fault {
         "serial_unreachable",
         format!("The journal of the zone does not reach back to serial {serial}"),
     )
+}
+
+pub(super) fn change_out_of_reach(zone: &Zone, change: Generation) -> Fault {
+    let last = zone.progress.generation;
+    let message = match change > last {
+        true => format!("The zone has no change {change}; its last one is {last}"),
+        false => format!("The journal of the zone does not reach back to change {change}"),
+    };
+    Fault::conflict("change_unreachable", message)
 }
 
 pub(super) fn bad_request(reason: &str) -> Fault {

@@ -248,7 +248,18 @@ impl Client {
         &self,
         path: &str,
         filters: &[(&str, Option<&str>)],
+        keys: (&'static str, &'static str),
+    ) -> anyhow::Result<Vec<Reply<T>>> {
+        self.list_first(path, filters, keys, usize::MAX).await
+    }
+
+    /// Like [`Self::list`]. Stops once it has more than `enough` items.
+    async fn list_first<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        filters: &[(&str, Option<&str>)],
         (key, marker): (&'static str, &'static str),
+        enough: usize,
     ) -> anyhow::Result<Vec<Reply<T>>> {
         let filters =
             filters.iter().filter_map(|(name, value)| Some(format!("&{name}={}", encoded((*value)?))));
@@ -261,7 +272,8 @@ impl Client {
             for item in found {
                 items.push(Reply::read(&Method::GET, path, item.clone())?);
             }
-            let Some(last) = found.last().filter(|_| page.links.next.is_some()) else { return Ok(items) };
+            let goes_on = page.links.next.is_some() && items.len() <= enough;
+            let Some(last) = found.last().filter(|_| goes_on) else { return Ok(items) };
             let after = text(last, marker);
             if after.is_empty() {
                 return Err(missing(marker).into());
@@ -370,7 +382,9 @@ impl Client {
         if wait {
             self.until_served(&zone.path(), Some(done.changes.as_slice())).await?;
         }
-        self.print(done, || table(&COLUMNS, output::items(&done.json, "changes")))
+        let zone_ttl =
+            done.zone_ttl.as_ref().map(|ttl| edits::plan::ttl_line(ttl) + "\n").unwrap_or_default();
+        self.print(done, || table(&COLUMNS, output::items(&done.json, "changes")) + &zone_ttl)
     }
 
     fn print(&self, json: &impl serde::Serialize, plain: impl FnOnce() -> String) -> anyhow::Result<()> {

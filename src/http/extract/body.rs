@@ -138,6 +138,27 @@ impl FromRequest for MaybeObject {
     }
 }
 
+/// The JSON body of a route that can read a large one piece by piece.
+pub(in crate::http) enum SizedBody {
+    Small(Object),
+    /// Not yet parsed, with the permit to hold it.
+    Large(Bytes, Permit),
+}
+
+impl SizedBody {
+    /// Reads the body. A large one is read only if `rule` allows the request.
+    pub(in crate::http) async fn read(ctx: &Ctx, mut stream: Streamed, rule: Rule) -> Result<Self, ApiError> {
+        check_media(&stream.media, &Method::POST)?;
+        match stream.whole_file(ctx, rule).await? {
+            (text, Some(permit)) => Ok(Self::Large(text, permit)),
+            (text, None) => {
+                stream.before_parsing(&text).await?;
+                Object::parse(&text).map(Self::Small)
+            }
+        }
+    }
+}
+
 /// A body that is read on demand, within the size limit and the client timeout.
 pub(crate) struct Streamed {
     /// The declared media type: lowercase, without parameters.
@@ -227,11 +248,16 @@ impl Streamed {
     /// Reads the whole JSON body of a route that does not take zone files, and waits until it may be parsed.
     pub(crate) async fn all(&mut self) -> Result<Bytes, ApiError> {
         let text = self.rest(BytesMut::new()).await?;
-        let is_large = json_size::is_large(&text)?;
+        self.before_parsing(&text).await?;
+        Ok(text)
+    }
+
+    async fn before_parsing(&self, text: &[u8]) -> Result<(), ApiError> {
+        let is_large = json_size::is_large(text)?;
         if let Some(slot) = self.slot.upgrade() {
             slot.before_parsing(is_large).await?;
         }
-        Ok(text)
+        Ok(())
     }
 
     async fn rest(&mut self, mut body: BytesMut) -> Result<Bytes, ApiError> {
@@ -277,7 +303,10 @@ pub(crate) fn unsupported(media: &str) -> ApiError {
 
 /// Accepts JSON. The JSON Patch media type is treated as plain JSON, except on PATCH, where it is rejected.
 fn check_content_type(method: &Method, headers: &HeaderMap) -> Result<(), ApiError> {
-    let media = media(headers);
+    check_media(media(headers), method)
+}
+
+fn check_media(media: &str, method: &Method) -> Result<(), ApiError> {
     let patch = media.eq_ignore_ascii_case("application/json-patch+json");
     if media.eq_ignore_ascii_case("application/json") || (patch && method != Method::PATCH) {
         return Ok(());

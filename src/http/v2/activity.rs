@@ -4,11 +4,10 @@ use actix_web::HttpResponse;
 use ordain_domain::ids::{ProjectId, ZoneId};
 use ordain_domain::zone::activity::{Change, ChangeKind, OriginFilter, Position, Selection};
 use ordain_domain::zone::edit_id::EditId;
-use ordain_domain::zone::history::is_shortened;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::changes::SetView;
+use super::changes::{SetView, TtlView};
 use super::collection::filter;
 use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
@@ -88,7 +87,7 @@ pub(super) struct ChangeView<'a> {
     zone_deleted: bool,
     /// The change's sequence number within the zone.
     generation: u64,
-    /// Only a change of `records` can be undone.
+    /// Only a change of `records`, or one with a `zone_ttl`, can be undone.
     #[schemars(extend("enum" = ChangeKind::ALL.map(ChangeKind::as_str)))]
     event: &'static str,
     created_at: ApiTime,
@@ -100,6 +99,9 @@ pub(super) struct ChangeView<'a> {
     /// The author's project.
     project_id: Option<&'a ProjectId>,
     recordsets: Vec<SetView<'a>>,
+    /// Present only if the zone's TTL changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone_ttl: Option<TtlView>,
     /// True for a large change, of which only up to 100 recordsets are named, without records. Otherwise missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     shortened: Option<bool>,
@@ -107,7 +109,8 @@ pub(super) struct ChangeView<'a> {
 
 impl<'a> ChangeView<'a> {
     pub(super) fn of(change: &'a Change) -> Self {
-        let Change { position, zone_name, is_zone_deleted, author, kind, sets } = change;
+        let Change { position, zone_name, is_zone_deleted, author, kind, sets, zone_ttl, is_shortened } =
+            change;
         Self {
             zone_id: position.zone_id,
             zone_name: zone_name.as_str(),
@@ -120,7 +123,8 @@ impl<'a> ChangeView<'a> {
             user_id: author.user.as_deref(),
             project_id: author.project.as_ref(),
             recordsets: sets.iter().map(SetView::of).collect(),
-            shortened: is_shortened(sets).then_some(true),
+            zone_ttl: zone_ttl.map(TtlView::from),
+            shortened: is_shortened.then_some(true),
         }
     }
 }

@@ -11,7 +11,7 @@ use ordain_domain::violation::ValidatorValue;
 use ordain_domain::zone::delta::RrSet;
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::history::{
-    ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange, is_shortened,
+    ChangeFilter, ChangePage, DescriptionChange, HistoryItem, MOST, SetChange, Since, TtlChange,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -19,7 +19,7 @@ use serde::Serialize;
 use super::collection::filter;
 use super::plans::flag;
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::activity::FindHistoryWithoutKeys;
+use crate::actors::central::api::activity::FindHistory;
 use crate::actors::central::api::changes::FindZoneChanges;
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::api::dnssec::FindDnssecEvents;
@@ -64,10 +64,8 @@ async fn find(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let found = loop {
         let (filter, page) = (filter.clone(), ChangePage { limit, marker, direction });
         let find = FindZoneChanges { zone_id: path.zone_id, filter, page };
-        let reply =
-            if with_keys { ctx.central(find).await } else { ctx.central(FindHistoryWithoutKeys(find)).await };
-        match reply {
-            Ok(found) => break found,
+        match ctx.central(FindHistory { find, without_keys: !with_keys }).await {
+            Ok(found) => break found.into_inner(),
             Err(error) => {
                 limit = fitting_limit(&error).filter(|lower| (1..limit).contains(lower)).ok_or(error)?;
             }
@@ -142,6 +140,9 @@ struct View<'a> {
     user_id: Option<&'a str>,
     project_id: Option<&'a ProjectId>,
     recordsets: Vec<SetView<'a>>,
+    /// Present only if the zone's TTL changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone_ttl: Option<TtlView>,
     /// True for a large change, of which only up to 100 recordsets are named, without records. Otherwise missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     shortened: Option<bool>,
@@ -160,6 +161,37 @@ pub(super) struct SetView<'a> {
     kind: Printed<RecordType>,
     old: Option<Records<'a>>,
     new: Option<Records<'a>>,
+    /// Present only if the description changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<DescriptionView<'a>>,
+}
+
+/// A recordset's description before and after a change.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ChangedDescription")]
+pub(super) struct DescriptionView<'a> {
+    old: Option<&'a str>,
+    new: Option<&'a str>,
+}
+
+impl<'a> DescriptionView<'a> {
+    pub(super) fn of(change: &'a DescriptionChange) -> Self {
+        Self { old: change.old.as_deref(), new: change.new.as_deref() }
+    }
+}
+
+/// A zone's TTL before and after a change, in seconds.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ChangedTtl")]
+pub(super) struct TtlView {
+    old: u32,
+    new: u32,
+}
+
+impl From<TtlChange> for TtlView {
+    fn from(change: TtlChange) -> Self {
+        Self { old: change.old.seconds(), new: change.new.seconds() }
+    }
 }
 
 /// The TTL and records of a recordset.
@@ -178,19 +210,20 @@ impl<'a> Records<'a> {
 }
 
 impl<'a> SetView<'a> {
-    pub(super) fn of(ChangedSet { name, kind, before, after }: &'a ChangedSet) -> Self {
+    pub(super) fn of(SetChange { name, kind, before, after, description }: &'a SetChange) -> Self {
         Self {
             name: name.as_str(),
             kind: Printed(*kind),
             old: before.as_ref().map(Records::of),
             new: after.as_ref().map(Records::of),
+            description: description.as_ref().map(DescriptionView::of),
         }
     }
 }
 
 impl<'a> View<'a> {
     fn of(
-        change: &'a ZoneChange,
+        change: &'a HistoryItem,
         events: &'a HashMap<Generation, String>,
         previous: &HashMap<Generation, Serial>,
     ) -> Self {
@@ -205,7 +238,8 @@ impl<'a> View<'a> {
             user_id: change.author.user.as_deref(),
             project_id: change.author.project.as_ref(),
             recordsets: change.sets.iter().map(SetView::of).collect(),
-            shortened: is_shortened(&change.sets).then_some(true),
+            zone_ttl: change.zone_ttl.map(TtlView::from),
+            shortened: change.is_shortened.then_some(true),
             dnssec: events.get(&change.generation).map(String::as_str),
         }
     }

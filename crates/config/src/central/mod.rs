@@ -14,6 +14,7 @@ use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::{PoolId, ProjectId};
 use ordain_domain::pool::scheduler::Filter;
 use ordain_domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain_domain::zone::changeset::MAX_ITEMS;
 
 use self::searches::SearchConfig;
 use self::zones::ZonesConfig;
@@ -96,11 +97,10 @@ section! {
         pub max_zone_name_len: usize = within(255, 1..=255);
         /// Maximum length of a recordset name in characters, including the trailing dot.
         pub max_recordset_name_len: usize = within(255, 1..=255);
-        /// Maximum items in a change set. Its body limit is 1 KiB times this value, or
-        /// api.max_request_body_size if that is larger.
-        pub max_changeset_items: usize = within(1000, 1..=10_000);
-        /// Maximum recordsets that one zone rollback may change.
-        pub max_rollback_recordsets: usize = within(20_000, 1..=50_000);
+        /// Maximum items in a change set. With 0, only the zone's quotas limit them, up to 100 000.
+        pub max_changeset_items: usize = within(0, 0..=MAX_ITEMS);
+        /// Maximum recordsets that one zone rollback may change. 0 means the same as above.
+        pub max_rollback_recordsets: usize = within(0, 0..=MAX_ITEMS);
         /// Record types that can be created or imported. OTHER stands for all types that the default list
         /// does not name, such as AFSDB or TYPE65280; these can also be listed one by one.
         pub supported_record_type: Vec<RecordType> =
@@ -139,6 +139,16 @@ section! {
 }
 
 impl CentralConfig {
+    /// The most items of a change set.
+    pub const fn changeset_limit(&self) -> usize {
+        if self.max_changeset_items == 0 { MAX_ITEMS } else { self.max_changeset_items }
+    }
+
+    /// The most recordsets that a rollback changes.
+    pub const fn rollback_limit(&self) -> usize {
+        if self.max_rollback_recordsets == 0 { MAX_ITEMS } else { self.max_rollback_recordsets }
+    }
+
     /// The source of project quotas.
     #[must_use]
     pub const fn quota_rules(&self) -> QuotaRules {

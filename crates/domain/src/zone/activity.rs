@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::edit_id::EditId;
 use super::generation::Generation;
-use super::history::{Author, ChangedSet};
+use super::history::{Author, SetChange, TtlChange};
 use crate::dns::name::Name;
 use crate::ids::ZoneId;
 use crate::time::Timestamp;
@@ -71,12 +71,21 @@ pub struct Change {
     pub author: Author,
     pub kind: ChangeKind,
     /// For [`ChangeKind::Records`], only those that users manage.
-    pub sets: Vec<ChangedSet>,
+    pub sets: Vec<SetChange>,
+    #[serde(default)]
+    pub zone_ttl: Option<TtlChange>,
+    /// The change was too large to load, so `sets` are its first recordsets, without their records.
+    #[serde(default)]
+    pub is_shortened: bool,
 }
 
 impl Change {
     pub(crate) fn is_undoable(&self) -> bool {
-        self.kind == ChangeKind::Records
+        self.kind == ChangeKind::Records || self.zone_ttl.is_some()
+    }
+
+    pub(crate) fn sets_of_users(&self) -> &[SetChange] {
+        if self.kind == ChangeKind::Records { &self.sets } else { &[] }
     }
 
     /// Whether this change wrote only recordsets that `other` wrote, as an undo or a redo of that does.

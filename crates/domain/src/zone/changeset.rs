@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Zone;
+use super::history::TtlChange;
 use super::recordset::Recordset;
 use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
@@ -14,6 +15,10 @@ use crate::ids::RecordsetId;
 /// A write with more items than this, or a dynamic update with more records, is large: it shares no transaction, and
 /// waits for the other large ones of its project.
 pub const MAX_SMALL_ITEMS: usize = 50;
+/// The most items of any change set or rollback, so that it and its reply fit into a message.
+pub const MAX_ITEMS: usize = 100_000;
+/// The items whose errors a refusal lists.
+pub const MAX_REFUSED_ITEMS: usize = 10_000;
 /// The results after the one whose records reach this size have no records, so that a reply fits into a message.
 const MAX_RESULT_BYTES: usize = 8 << 20;
 
@@ -146,8 +151,8 @@ impl Applied {
         applied
     }
 
-    /// The number of leading results that have their records. Only changed recordsets count towards the size, so
-    /// [`Self::changes_anything`] stays right. The request's own size limits the others.
+    /// The number of leading results that have their records. Only changed recordsets count towards the size, because
+    /// the request's own size limits the others.
     pub fn complete_results(&self) -> usize {
         let size = |one: &ItemOutcome| -> usize {
             if one.changes_zone() { one.recordset.records.iter().map(String::len).sum() } else { 0 }
@@ -163,13 +168,27 @@ impl Applied {
 }
 
 impl ItemOutcome {
-    /// Returns true if the zone's content changed. Creating or deleting an empty recordset does not count.
-    #[must_use]
     pub fn changes_zone(&self) -> bool {
-        match self.effect {
-            Effect::Created | Effect::Deleted => !self.recordset.records.is_empty(),
-            Effect::Updated => true,
-            Effect::Unchanged => false,
-        }
+        self.effect != Effect::Unchanged
+    }
+}
+
+/// The result of a rollback or an undo, or of its dry run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reverted {
+    pub applied: Applied,
+    pub zone_ttl: Option<TtlChange>,
+}
+
+impl Reverted {
+    /// Whether something was written.
+    pub fn is_pending(&self) -> bool {
+        !self.applied.dry_run && (self.applied.changes_anything() || self.zone_ttl.is_some())
+    }
+}
+
+impl From<Applied> for Reverted {
+    fn from(applied: Applied) -> Self {
+        Self { applied, zone_ttl: None }
     }
 }

@@ -2,11 +2,12 @@
 //!
 //! A write is given as the recordset `before` and `after` it, where `None` means that it does not exist.
 //!
-//! Invariants: a recordset without records is not served, so it has no journal entry, and creating or deleting it needs
-//! no generation. Managed records do not count against quotas.
+//! Invariants: every write that changes a user's recordset has a generation and a journal entry, also if DNS does not
+//! show it. Managed records do not count against quotas.
 
 use super::delta::{JournalEntry, RrSet};
 use super::generation::Generation;
+use super::history::Unserved;
 use super::ownership::with_source_after_write;
 use super::recordset::Recordset;
 use super::status::{Action, Status};
@@ -48,32 +49,29 @@ impl Counts {
     }
 }
 
-/// Whether a write must be published. Every update is, even with the same data.
+/// Whether a write starts a generation. Every update does, even with the same data.
 pub fn needs_generation(before: Option<&Recordset>, after: Option<&Recordset>) -> bool {
     match (before, after) {
         (Some(_), Some(_)) => true,
-        _ => before.or(after).is_some_and(|set| !set.records.is_empty()),
+        _ => before.or(after).is_some_and(|set| !set.managed || !set.records.is_empty()),
     }
 }
 
-/// The journal entry for a write; `None` if the served data is unchanged.
+/// The journal entry for a write, in which a recordset without records does not exist; `None` if nothing changes.
 pub fn journal_entry(
     generation: Generation,
     before: Option<&Recordset>,
     after: Option<&Recordset>,
-) -> Option<JournalEntry> {
+) -> Option<(JournalEntry, Unserved)> {
     let served = |set: &Recordset| {
         (!set.records.is_empty()).then(|| RrSet { ttl: set.ttl, records: set.records.clone() })
     };
     let subject = after.or(before)?;
+    let unserved = Unserved::of(before, after);
     let before = before.and_then(served);
     let after = after.and_then(served);
-    (before != after).then(|| JournalEntry {
-        generation,
-        name: subject.name.clone(),
-        kind: subject.kind,
-        before,
-        after,
+    (before != after || unserved.is_change()).then(|| {
+        (JournalEntry { generation, name: subject.name.clone(), kind: subject.kind, before, after }, unserved)
     })
 }
 

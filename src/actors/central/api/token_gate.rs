@@ -10,12 +10,12 @@
 use ordain_domain::auth::identity::CallerFlags;
 use ordain_domain::auth::restrictions::BEYOND_RULES;
 
-use super::activity::{FindChanges, FindChangesByOrigin, FindHistoryWithoutKeys};
+use super::activity::{FindChanges, FindChangesByOrigin, FindHistory, FindHistoryWithoutKeys};
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
 use super::details::{FindBoundedPage, FindPreviousSerials, FindSigningStates, GetZoneQuotas};
 use super::dnssec::FindDnssecEvents;
-use super::file_changes::{ApplyFileChanges, ApplyUndo};
+use super::file_changes::{ApplyFileChanges, ApplyUndo, UndoChange};
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
@@ -45,6 +45,7 @@ const WITHIN_RULES: &[&str] = &[
     FindZoneChanges::NAME,
     FindChanges::NAME,
     FindChangesByOrigin::NAME,
+    FindHistory::NAME,
     FindHistoryWithoutKeys::NAME,
     FindDnssecEvents::NAME,
     FindRecordsets::NAME,
@@ -57,6 +58,7 @@ const WITHIN_RULES: &[&str] = &[
     ApplyChangeset::NAME,
     ApplyFileChanges::NAME,
     ApplyUndo::NAME,
+    UndoChange::NAME,
     FindPowerdnsZones::NAME,
     GetPowerdnsZone::NAME,
     ChoosePowerdnsZone::NAME,

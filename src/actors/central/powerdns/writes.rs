@@ -108,8 +108,8 @@ impl CentralService {
         zone: ZoneId,
         changes: &'a [RrsetChange],
     ) -> Result<Patch<'a>, Fault> {
-        if changes.len() > self.config.max_changeset_items {
-            return Err(refusals::changeset_size(self.config.max_changeset_items));
+        if changes.len() > self.config.changeset_limit() {
+            return Err(refusals::changeset_size(self.config.changeset_limit()));
         }
         let bytes = changes.iter().flat_map(RrsetChange::contents).map(String::len).sum();
         let mut prepared = self.prepare_write(cx, zone, changes.len(), bytes).await?;

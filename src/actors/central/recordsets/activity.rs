@@ -3,7 +3,6 @@
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::policy::Target;
 use ordain_domain::zone::activity::{Changes, OriginFilter};
-use ordain_domain::zone::history::is_shortened;
 use ordain_store::repo::activity::Listing;
 
 use crate::actors::central::CentralService;
@@ -51,7 +50,7 @@ impl CentralService {
             }
         }
         // Only an undo selects one zone, and a plan from a shortened change would be incomplete.
-        if m.selection.zone_id.is_some() && page.items.iter().any(|change| is_shortened(&change.sets)) {
+        if m.selection.zone_id.is_some() && page.items.iter().any(|change| change.is_shortened) {
             let message = "The change is too large to undo; roll the zone back instead";
             return Err(Fault::too_large("change_too_large", message));
         }

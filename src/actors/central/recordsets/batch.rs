@@ -81,7 +81,7 @@ impl CentralService {
             Arc::new(Job { cx: cx.clone(), prepared, request, lag: Lag::default(), span: Span::current() });
         let attempt = || self.changes.call(self, ZoneQueue::Shared, |reply| (Arc::clone(&job), reply));
         let changed = self.run_prepared(cx, &job.prepared, attempt).await?;
-        if job.request.changes_zone(&changed) {
+        if changed.changes_zone() {
             self.nudge_for(cx, job.request.zone(), &job.lag).await;
         }
         Ok(changed)

@@ -11,7 +11,10 @@ use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::RecordsetId;
 use ordain_domain::time::Timestamp;
 use ordain_domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
-use ordain_domain::zone::changeset::{Applied, Effect, Item, ItemOutcome, Step, Subject};
+use ordain_domain::zone::changeset::{
+    Applied, Effect, Item, ItemOutcome, MAX_REFUSED_ITEMS, Reverted, Step, Subject,
+};
+use ordain_domain::zone::history::TtlChange;
 use ordain_domain::zone::ownership::{Editor, Operation, Refusal, Verdict};
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::recordset_rules::PlacementError;
@@ -20,13 +23,14 @@ use ordain_store::Tx;
 use ordain_store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 
 use super::prepared::Prepared;
-use super::restored::{self, Restored};
+use super::restored::Restored;
 use super::rules::{Breach, Request, Source, Surroundings, Write, refused};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::remote;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
+use crate::actors::central::zones::admission;
 use crate::actors::central::zones::lag::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::transport::{Cx, Fault, FaultCode};
@@ -50,11 +54,25 @@ impl CentralService {
         m: &ApplyChangeset,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
+        Ok(self.apply_or_undo_in(tx, cx, prepared, m, lag).await?.applied)
+    }
+
+    /// Like [`Self::apply_in`], and also returns how an undo has changed the zone's TTL.
+    pub(super) async fn apply_or_undo_in(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        prepared: &Prepared,
+        m: &ApplyChangeset,
+        lag: &Lag,
+    ) -> Result<Reverted, CentralError> {
         let mut writer = ZoneWriter::new(lock_visible(tx, cx, m.zone_id).await?).with_dry_run(m.dry_run);
+        let earlier_ttl = writer.zone().ttl;
         let effects = self.write_submitted(tx, cx, prepared, m, None, &mut writer).await?;
         let zone = writer.save(tx, self.clock.now()).await?;
         lag.note(zone.progress);
-        Ok(Applied::bounded(zone, m.dry_run, effects))
+        let zone_ttl = TtlChange::between(earlier_ttl, zone.ttl);
+        Ok(Reverted { applied: Applied::bounded(zone, m.dry_run, effects), zone_ttl })
     }
 
     /// Writes a client's change set to a zone that it can see. `loaded` is its context, if that is known and current.
@@ -94,7 +112,7 @@ impl CentralService {
             }
         };
         let restored = &match prepared.undoes {
-            Some(undone) => restored::by_undo(tx, writer.zone(), undone, &m.items).await?,
+            Some(undone) => Restored::by_undo(tx, writer.zone(), undone, &m.items).await?,
             None => Restored::default(),
         };
         let changeset = Changeset {
@@ -131,10 +149,11 @@ impl CentralService {
         writer: &mut ZoneWriter,
         changeset: &Changeset<'_>,
     ) -> Result<Vec<ItemOutcome>, CentralError> {
-        let Changeset { cx, prepared, source, items, existing, .. } = *changeset;
-        // New recordsets and their journal entries must get the same time. If a recordset is older than the first
-        // change that a rollback undoes, the rollback assumes that it existed without records, and empties it
-        // instead of deleting it.
+        let Changeset { cx, prepared, source, items, existing, restored } = *changeset;
+        if let Some(ttl) = restored.zone_ttl {
+            self.allow_zone(cx, Rule::UpdateZone, writer.zone())?;
+            admission::admissible_ttl(self.config.min_ttl, self.may(cx, Rule::UseLowTtl)?, Some(ttl.new))?;
+        }
         let now = self.clock.now();
         let around = Surroundings::of_changeset(existing, released(changeset));
         let writes = changeset.resolve(writer.zone(), &around.released, now);
@@ -143,6 +162,9 @@ impl CentralService {
             return Err(fault.into());
         }
         let mut change = writer.change_by(self, cx, now).with_targets(&prepared.targets);
+        if let Some(ttl) = restored.zone_ttl {
+            change.set_zone_ttl(tx, ttl.new).await?;
+        }
         let mut effects = Vec::with_capacity(writes.len());
         let mut writes: Vec<_> = writes.into_iter().zip(items).enumerate().collect();
         writes.sort_by_key(|(_, (write, _))| alias::write_order(write.before.as_ref(), write.after.as_ref()));
@@ -177,7 +199,7 @@ impl<'a> Changeset<'a> {
             // A user's recordset that was created in the place of a deleted one keeps its identity, because a tool may
             // know that by now.
             let is_creation = before.is_none() || item.step == Step::Create;
-            let former = key.as_ref().and_then(|key| self.restored.get(key));
+            let former = key.as_ref().and_then(|key| self.restored.sets.get(key));
             let is_first = key.is_none_or(|key| seen.insert(key));
             let is_second_creation = is_first && item.step == Step::Create && before.is_some();
             let result = if is_first {
@@ -188,8 +210,7 @@ impl<'a> Changeset<'a> {
             let (after, unmet) = result.map_or_else(|fault| (None, Some(fault)), |after| (after, None));
             let after = after.map(|set| match former {
                 Some(former) if is_creation => former.restore(set),
-                Some(former) => former.describe(set),
-                None => set,
+                _ => set,
             });
             let before = before.cloned();
             Write { before, after, given: &item.records, unmet, is_second_creation, duplicate: None, named }
@@ -276,6 +297,7 @@ fn combine_errors(breaches: Vec<Breach>, items: &[Item], source: Source) -> Opti
     }
     let is_one_kind = errors.iter().all(|(_, fault)| fault.code == code);
     let code = if is_one_kind { code } else { FaultCode::Invalid };
+    errors.truncate(MAX_REFUSED_ITEMS);
     let mut budget = ViolationBudget::default();
     for (_, fault) in &mut errors {
         budget.trim(&mut fault.details);

@@ -208,8 +208,8 @@ impl Batch<'_> {
         let generated = signing_data::load(tx, self.writer.zone(), &job.message.update).await?;
         let items = match job.message.update.evaluate(&rules, self.existing.rows.values().chain(&generated)) {
             Ok(items) if items.is_empty() => return Ok(Ok(())),
-            Ok(items) if items.len() > config.max_changeset_items => {
-                return Ok(Err(refused(refusals::changeset_size(config.max_changeset_items), &[])));
+            Ok(items) if items.len() > config.changeset_limit() => {
+                return Ok(Err(refused(refusals::changeset_size(config.changeset_limit()), &[])));
             }
             Ok(items) => items,
             Err(error) => return Ok(Err(error)),

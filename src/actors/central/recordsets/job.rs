@@ -3,7 +3,6 @@
 use ordain_domain::ids::{RecordsetId, ZoneId};
 use ordain_domain::zone::changeset::{self, Applied, Item};
 use ordain_domain::zone::recordset::Recordset;
-use ordain_domain::zone::status::Status;
 use ordain_store::repo::recordsets::{ChangeContext, Subject};
 use serde::Serialize;
 use tracing::Span;
@@ -84,16 +83,6 @@ impl Request {
             _ => None,
         }
     }
-
-    /// Whether the result must be published. Creating or deleting an empty recordset need not be.
-    pub(super) fn changes_zone(&self, changed: &Changed) -> bool {
-        match changed {
-            Changed::Single(set) => {
-                matches!(self, Self::Single(Change::Update(_))) || set.status == Status::Pending
-            }
-            Changed::Changeset(applied) => applied.changes_anything(),
-        }
-    }
 }
 
 impl Change {
@@ -126,6 +115,14 @@ impl Change {
 }
 
 impl Changed {
+    /// Whether the result must be published.
+    pub(super) fn changes_zone(&self) -> bool {
+        match self {
+            Self::Single(_) => true,
+            Self::Changeset(applied) => applied.changes_anything(),
+        }
+    }
+
     /// Lookup keys of the affected owner names.
     pub(super) fn name_keys(&self) -> Vec<String> {
         match self {

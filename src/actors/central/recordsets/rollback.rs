@@ -1,4 +1,4 @@
-//! Rolls a zone back to an earlier serial.
+//! Rolls a zone back to an earlier change or serial.
 //!
 //! Each journal entry says whether its recordset was managed, so a rollback reads only the others.
 //!
@@ -10,30 +10,30 @@
 //!   or removes one, even for an administrator. An alias's addresses come and go with their ALIAS, and an added address
 //!   or delegation yields to the owner's recordset as in any other write. A delegation returns when the
 //!   rollback removes the recordset that replaced it.
-//! - A deleted recordset returns with its id, project and description.
+//! - Descriptions, recordsets without records and the zone's TTL return. A deleted recordset has its id and project again.
 //! - The journal is read before the write transaction, which reads only what has been added since.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
 use ordain_domain::ids::ZoneId;
-use ordain_domain::time::Timestamp;
-use ordain_domain::zone::alias;
-use ordain_domain::zone::changeset::{Applied, Item, Step, Subject};
-use ordain_domain::zone::delta::{self, JournalEntry};
+use ordain_domain::zone::changeset::{Item, Reverted, Step, Subject};
 use ordain_domain::zone::generation::Generation;
-use ordain_domain::zone::ownership::{Editor, Manager, Operation, Verdict};
+use ordain_domain::zone::history::{RollbackPoint, SetChange, TtlChange, fold};
+use ordain_domain::zone::ownership::{Editor, FormerSet, Manager, Operation, Verdict};
 use ordain_domain::zone::recordset::Recordset;
+use ordain_domain::zone::{Zone, alias};
 use ordain_store::repo::recordsets::{self, ChangesetContext, RecordsetKey};
 use ordain_store::repo::{history, journal};
 use ordain_store::{StoreError, Tx};
 
 use super::changeset::Changeset;
 use super::prepared::Prepared;
-use super::restored::{self, Restored};
+use super::restored::Restored;
 use super::rules::Source;
-use crate::actors::central::api::changes::RollbackZone;
+use crate::actors::central::api::changes::RestoreZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::lag::Lag;
@@ -45,17 +45,17 @@ const PAGE_SIZE: u64 = 5000;
 
 impl CentralService {
     /// Reads what a rollback undoes from a snapshot. A long journal makes that a search.
-    pub(super) async fn differences(&self, cx: &Cx, m: &RollbackZone) -> Result<Differences, Fault> {
-        let zone = self.visible_zone(cx, m.zone_id).await?;
-        self.allow_zone(cx, Rule::RollbackZone, &zone)?;
-        let max_recordsets = self.config.max_rollback_recordsets;
+    pub(super) async fn differences(&self, cx: &Cx, m: &RestoreZone) -> Result<Differences, Fault> {
+        let zone = &self.visible_zone(cx, m.zone_id).await?;
+        self.allow_zone(cx, Rule::RollbackZone, zone)?;
+        let max_recordsets = self.config.rollback_limit();
         let found = self.searches.list(&self.store, cx, |tx, _| {
             Box::pin(async move {
-                let Some(start) = Differences::start(tx, m).await? else { return Ok(None) };
+                let Some(start) = Differences::start(tx, zone, m.to).await? else { return Ok(None) };
                 Ok(Some(start.read_on(tx, m.zone_id, max_recordsets).await?))
             })
         });
-        found.await?.ok_or_else(|| refusals::serial_out_of_reach(m.serial))
+        found.await?.ok_or_else(|| out_of_reach(zone, m.to))
     }
 
     /// `earlier` is the result of [`Self::differences`]. Its error is returned from here, so that a repeated request
@@ -65,23 +65,19 @@ impl CentralService {
         tx: &mut dyn Tx,
         cx: &Cx,
         prepared: &Prepared,
-        m: &RollbackZone,
+        m: &RestoreZone,
         earlier: &Result<Differences, Fault>,
         lag: &Lag,
-    ) -> Result<Applied, CentralError> {
+    ) -> Result<Reverted, CentralError> {
         let zone = lock_visible(tx, cx, m.zone_id).await?;
         writable(&zone)?;
         self.allow_zone(cx, Rule::RollbackZone, &zone)?;
         let earlier = earlier.as_ref().map_err(Fault::clone)?;
-        // The journal is trimmed from its start, so it is complete while the first change is there.
-        let start = match journal::next_change(tx, zone.id, earlier.since).await? == earlier.changed_at {
-            true => earlier.clone(),
-            false => {
-                Differences::start(tx, m).await?.ok_or_else(|| refusals::serial_out_of_reach(m.serial))?
-            }
-        };
-        let max_recordsets = self.config.max_rollback_recordsets;
-        let Differences { changed_at, entries: differences, restored, .. } =
+        // The journal may have been trimmed since it was read.
+        let start = Differences::start(tx, &zone, m.to).await?.ok_or_else(|| out_of_reach(&zone, m.to))?;
+        let start = if start.since == earlier.since { earlier.clone() } else { start };
+        let max_recordsets = self.config.rollback_limit();
+        let Differences { entries: differences, deleted, zone_ttl, .. } =
             start.read_on(tx, zone.id, max_recordsets).await?;
         if differences.len() > max_recordsets {
             return Err(refusals::changeset_size(max_recordsets).into());
@@ -90,7 +86,7 @@ impl CentralService {
         let existing =
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
         // An alias's addresses are deleted in favour of the records that the ALIAS replaced.
-        let stored = |entry: &JournalEntry| {
+        let stored = |entry: &SetChange| {
             existing
                 .rows
                 .get(&RecordsetKey::of(&entry.name, entry.kind))
@@ -99,7 +95,7 @@ impl CentralService {
         // PTR records in the service's own zones belong to floating IPs, whose older journal entries are not marked.
         let is_service_zone = zone.project_id.as_ref() == Some(&self.config.managed_resource_tenant_id);
         let editor = Editor::of(&cx.caller, &zone);
-        let takes_over = |entry: &JournalEntry| {
+        let takes_over = |entry: &SetChange| {
             let sides = stored(entry).zip(entry.before.as_ref());
             sides.is_some_and(|(set, old)| {
                 editor.decide(set, Operation::create(&old.records)) == Verdict::TakeOver
@@ -113,24 +109,20 @@ impl CentralService {
             !(apex_ns || is_managed || is_service_zone && entry.kind == RecordType::Ptr)
                 && (entry.before.is_some() || manager.is_some())
         });
-        let wanted: Vec<JournalEntry> = wanted.collect();
+        let wanted: Vec<SetChange> = wanted.collect();
         let conflicting = conflicting(&existing, &wanted);
-        let restore = |entry: JournalEntry| {
-            let set = stored(&entry).filter(|set| set.kind != RecordType::ALIAS);
-            // A set that predates the first change existed without records, so the journal omits it.
-            let stays = set.filter(|set| changed_at.is_some_and(|changed| set.created_at < changed));
+        let restore = |entry: SetChange| {
             let put = if takes_over(&entry) { Step::Create } else { Step::Upsert };
-            let (step, ttl, records) = match (entry.before, stays) {
-                (Some(before), _) => (put, before.ttl, before.records),
-                (None, Some(set)) => (Step::Upsert, set.ttl, Vec::new()),
-                (None, None) => (Step::Delete, None, Vec::new()),
-            };
-            Item { ttl, records, ..item(step, Subject::Named(entry.name, entry.kind)) }
+            let subject = Subject::Named(entry.name, entry.kind);
+            let Some(before) = entry.before else { return item(Step::Delete, subject) };
+            let description = entry.description.map(|text| text.old);
+            Item { ttl: before.ttl, records: before.records, description, ..item(put, subject) }
         };
         let gone = conflicting.into_iter().map(|subject| item(Step::Delete, subject));
         let items = (0_u32..).zip(wanted.into_iter().map(restore).chain(gone));
         let items: Vec<Item> = items.map(|(at, item)| Item { at, ..item }).collect();
-        let restored = &restored::with_present_owners(tx, &zone, restored).await?;
+        let zone_ttl = zone_ttl.and_then(|earlier| TtlChange::between(zone.ttl, earlier));
+        let restored = &Restored { sets: deleted, zone_ttl }.with_present_owners(tx, &zone).await?;
         let changeset = Changeset {
             cx,
             prepared,
@@ -139,7 +131,14 @@ impl CentralService {
             existing: &existing,
             restored,
         };
-        self.change_in(tx, zone, &changeset, m.dry_run, lag).await
+        Ok(Reverted { applied: self.change_in(tx, zone, &changeset, m.dry_run, lag).await?, zone_ttl })
+    }
+}
+
+fn out_of_reach(zone: &Zone, point: RollbackPoint) -> Fault {
+    match point {
+        RollbackPoint::Serial(serial) => refusals::serial_out_of_reach(serial),
+        RollbackPoint::Change(change) => refusals::change_out_of_reach(zone, change),
     }
 }
 
@@ -148,8 +147,9 @@ const fn item(step: Step, subject: Subject) -> Item {
     Item { at: 0, step, subject, ttl: None, description: None, records: Vec::new(), if_version: None }
 }
 
-/// Empty recordsets, which the journal omits, that would conflict with a restored one, by the rules of CNAME or ALIAS.
-fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subject> {
+/// Empty recordsets that would conflict with a restored one, by the rules of CNAME or ALIAS. Earlier releases did not
+/// journal their creation.
+fn conflicting(existing: &ChangesetContext, wanted: &[SetChange]) -> Vec<Subject> {
     let keys: HashSet<RecordsetKey> =
         wanted.iter().map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
     let restore = || wanted.iter().filter(|entry| entry.before.is_some());
@@ -175,26 +175,31 @@ fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subj
 #[derive(Debug, Clone)]
 pub(super) struct Differences {
     since: Generation,
-    /// The time of the first change after `since`.
-    changed_at: Option<Timestamp>,
     read_upto: Generation,
     /// One per recordset.
-    entries: Vec<JournalEntry>,
-    /// Its recordsets are those that existed at `since`.
-    restored: Restored,
+    entries: Vec<SetChange>,
+    /// The recordsets that existed at `since`, and have been deleted.
+    deleted: HashMap<RecordsetKey, FormerSet>,
+    /// The zone's TTL at `since`, if it has been changed.
+    zone_ttl: Option<Ttl>,
 }
 
 impl Differences {
-    /// Starts at a serial, with nothing read. `None` if the journal does not reach back to it.
-    async fn start(tx: &mut dyn Tx, m: &RollbackZone) -> Result<Option<Self>, StoreError> {
-        let Some(since) = history::generation_of(tx, m.zone_id, m.serial).await? else { return Ok(None) };
-        let changed_at = journal::next_change(tx, m.zone_id, since).await?;
-        Ok(Some(Self {
+    /// Starts at `point`, with nothing read. `None` if the journal does not have it.
+    async fn start(tx: &mut dyn Tx, zone: &Zone, point: RollbackPoint) -> Result<Option<Self>, StoreError> {
+        let since = match point {
+            RollbackPoint::Serial(serial) => history::generation_of(tx, zone.id, serial).await?,
+            RollbackPoint::Change(change) if change > zone.progress.generation => None,
+            RollbackPoint::Change(change) => {
+                journal::reaches_back_to(tx, zone.id, change).await?.then_some(change)
+            }
+        };
+        Ok(since.map(|since| Self {
             since,
-            changed_at,
             read_upto: since,
             entries: Vec::new(),
-            restored: Restored::default(),
+            deleted: HashMap::new(),
+            zone_ttl: None,
         }))
     }
 
@@ -208,16 +213,23 @@ impl Differences {
         while self.entries.len() <= max_recordsets
             && let Some(end) = journal::page_end(tx, zone, self.read_upto, PAGE_SIZE).await?
         {
-            let page = journal::unmanaged_between(tx, zone, self.read_upto, end, u64::MAX).await?;
-            // Folding drops a set that was created and deleted; a later entry can add it again.
-            self.entries = delta::fold(self.entries.into_iter().chain(page));
-            for (key, _, former) in journal::former_sets(tx, zone, self.read_upto, end).await? {
-                self.restored.entry(key).and_modify(|first| first.followed_by(&former)).or_insert(former);
+            let page = journal::user_changes(tx, zone, self.read_upto, end).await?;
+            self.zone_ttl = self.zone_ttl.or(page.zone_ttl.map(|ttl| ttl.old));
+            for (change, former) in page.sets {
+                if let Some(mut former) = former {
+                    // The entries have the description at `since`, which may differ from that at the deletion.
+                    former.description = None;
+                    let first = self.deleted.entry(RecordsetKey::of(&change.name, change.kind));
+                    first.and_modify(|first| first.followed_by(&former)).or_insert(former);
+                }
+                self.entries.push(change);
             }
+            // Folding drops a set that was created and deleted; a later entry can add it again.
+            self.entries = fold(self.entries);
             let existed = self.entries.iter().filter(|entry| entry.before.is_some());
             let existed: HashSet<_> =
                 existed.map(|entry| RecordsetKey::of(&entry.name, entry.kind)).collect();
-            self.restored.retain(|key, _| existed.contains(key));
+            self.deleted.retain(|key, _| existed.contains(key));
             self.read_upto = end;
         }
         Ok(self)

@@ -17,12 +17,13 @@ mod name_servers;
 pub(crate) mod ns_addresses;
 
 use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::dns::ttl::Ttl;
 use ordain_domain::dnssec::lowered_ttl;
 use ordain_domain::pool::Pool;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::delta::JournalEntry;
 use ordain_domain::zone::edit::{self, Counts};
-use ordain_domain::zone::history::Author;
+use ordain_domain::zone::history::{Author, TtlChange, Unserved};
 use ordain_domain::zone::managed::{self, Mode, Wanted, Write};
 use ordain_domain::zone::ownership::FormerSet;
 use ordain_domain::zone::recordset::Recordset;
@@ -354,6 +355,22 @@ impl<'a> ChangeWriter<'a> {
         Ok(!self.reconcile(tx, Vec::from_iter(stored), wanted).await?.is_empty() || has_new_addresses)
     }
 
+    /// Sets the zone's default TTL. It must be the first write of its change, because the history looks for it there.
+    pub(crate) async fn set_zone_ttl(&mut self, tx: &mut dyn Tx, ttl: Ttl) -> Result<(), StoreError> {
+        let before = self.writer.zone.clone();
+        self.start_generation();
+        self.writer.zone.ttl = ttl;
+        if self.writer.dry_run {
+            return Ok(());
+        }
+        let zone = self.writer.zone_when_saved(self.now);
+        zones::save_ttl(tx, &zone).await?;
+        lowered_ttls::remember(tx, &zone, lowered_ttl::of_default(before.ttl, ttl)).await?;
+        let author = self.request.as_ref().map_or_else(|| self.author.clone(), |request| author(request.cx));
+        self.writer.journal.push(marker(&zone, TtlChange::between(before.ttl, ttl), self.now, author));
+        self.emit(tx, Event::ZoneUpdated(&before, &zone)).await
+    }
+
     /// Starts this change's generation, unless a write has done so.
     pub(crate) fn start_generation(&mut self) {
         if !std::mem::replace(&mut self.has_generation, true) {
@@ -376,11 +393,11 @@ impl<'a> ChangeWriter<'a> {
             return;
         }
         *is_dirty = true;
-        if let Some(entry) = edit::journal_entry(zone.progress.generation, before, after) {
+        if let Some((entry, unserved)) = edit::journal_entry(zone.progress.generation, before, after) {
             let author =
                 self.request.as_ref().map_or_else(|| self.author.clone(), |request| author(request.cx));
             let managed = before.or(after).is_some_and(|set| set.managed);
-            let marks = Marks { managed, former: FormerSet::lost_by(before, after) };
+            let marks = Marks { managed, former: FormerSet::lost_by(before, after), unserved };
             journal.push((Line { zone: zone.id, entry, at: self.now, author }, marks));
         }
     }
@@ -422,12 +439,30 @@ pub(crate) async fn record_author(
     now: Timestamp,
     author: &Author,
 ) -> Result<(), CentralError> {
-    let marker = JournalEntry {
+    let (line, _) = marker(zone, None, now, author.clone());
+    Ok(journal::append_by(tx, zone.id, &[line.entry], now, author).await?)
+}
+
+/// Like [`record_author`], for an update that has started a generation, and may have changed the TTL.
+pub(crate) async fn record_update(
+    tx: &mut dyn Tx,
+    before: &Zone,
+    after: &Zone,
+    now: Timestamp,
+    author: Author,
+) -> Result<(), StoreError> {
+    append(tx, &[marker(after, TtlChange::between(before.ttl, after.ttl), now, author)]).await
+}
+
+/// The entry for a change of the zone itself.
+fn marker(zone: &Zone, ttl: Option<TtlChange>, at: Timestamp, author: Author) -> (Line, Marks) {
+    let entry = JournalEntry {
         generation: zone.progress.generation,
         name: zone.name.clone(),
-        kind: RecordType::Other(0),
+        kind: journal::MARKER,
         before: None,
         after: None,
     };
-    Ok(journal::append_by(tx, zone.id, &[marker], now, author).await?)
+    let marks = Marks { managed: false, former: None, unserved: Unserved::of_zone(ttl) };
+    (Line { zone: zone.id, entry, at, author }, marks)
 }

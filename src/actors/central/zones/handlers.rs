@@ -27,7 +27,7 @@ use crate::actors::central::api::zones::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::writer::{author, record_author};
+use crate::actors::central::writer::{author, record_update};
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::transport::{Cx, Fault, Handle, Open};
@@ -102,7 +102,7 @@ impl CentralService {
         admission::admissible_ttl(self.config.min_ttl, low_ttl, m.changes.ttl)?;
         let (before, now) = (zone.clone(), self.clock.now());
         let changed = writes::update(tx, zone, &m.changes, now).await?;
-        record_author(tx, &changed, now, &author(cx)).await?;
+        record_update(tx, &before, &changed, now, author(cx)).await?;
         self.refresh_if_masters_changed(tx, &before, &changed).await?;
         self.emit(tx, cx, Event::ZoneUpdated(&before, &changed), now).await?;
         Ok(changed)

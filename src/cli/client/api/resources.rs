@@ -107,10 +107,19 @@ pub(in crate::cli::client) struct Records {
     pub(in crate::cli::client) records: Vec<String>,
 }
 
+/// A value before and after a change.
+#[derive(Debug, Deserialize)]
+pub(in crate::cli::client) struct Altered<T> {
+    pub(in crate::cli::client) old: T,
+    pub(in crate::cli::client) new: T,
+}
+
 /// The result of a change set or a rollback.
 #[derive(Debug, Deserialize)]
 pub(in crate::cli::client) struct Applied {
     pub(in crate::cli::client) changes: Vec<AppliedChange>,
+    /// Present only if a rollback or an undo changes the zone's TTL.
+    pub(in crate::cli::client) zone_ttl: Option<Altered<u32>>,
     /// Missing unless the request named an edit.
     pub(in crate::cli::client) edit_id: Option<String>,
     /// Missing if there are none.

@@ -1,16 +1,19 @@
 //! `ordain zone history`: the changes of one zone or of all, as diffs that fit a terminal.
 
+use std::num::NonZeroUsize;
+
 use anyhow::ensure;
 use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::plan;
-use crate::cli::client::api::reply::{Reply, nullable};
-use crate::cli::client::api::resources::Records;
+use super::plan::{self, Sides};
+use crate::cli::client::api::reply::Reply;
+use crate::cli::client::api::resources::Altered;
 use crate::cli::client::output::{printable, text};
 use crate::cli::client::{Connection, names, note};
 
+const DEFAULT_LIMIT_OF_ALL: usize = 50;
 const WIDTH: usize = 80;
 const CONTINUATION: &str = "      ";
 
@@ -35,9 +38,9 @@ pub(in crate::cli) struct History {
     /// Leave out the changes by update keys, such as those of a DHCP server.
     #[arg(long)]
     no_update_keys: bool,
-    /// With --all, the number of changes to list.
-    #[arg(long, conflicts_with = "zone", default_value_t = 50)]
-    limit: usize,
+    /// List only so many of the newest changes. With --all, the default is 50.
+    #[arg(long)]
+    limit: Option<NonZeroUsize>,
     #[command(flatten)]
     api: Connection,
 }
@@ -53,6 +56,8 @@ struct Change {
     /// Present only for a part of an edit of many zones.
     edit_id: Option<String>,
     recordsets: Vec<ChangedRecordset>,
+    /// Present only if the zone's TTL changes.
+    zone_ttl: Option<Altered<u32>>,
     /// Present only if the change is too large to be listed with its records.
     #[serde(default)]
     shortened: bool,
@@ -63,10 +68,8 @@ struct ChangedRecordset {
     name: String,
     #[serde(rename = "type")]
     kind: String,
-    #[serde(deserialize_with = "nullable")]
-    old: Option<Records>,
-    #[serde(deserialize_with = "nullable")]
-    new: Option<Records>,
+    #[serde(flatten)]
+    sides: Sides,
 }
 
 impl History {
@@ -78,11 +81,23 @@ impl History {
                 let zone = client.zone(&zone).await?;
                 let name = name.map(|name| names::owner(&name, None, &zone.name)).transpose()?;
                 let filters = [("since", since.as_deref()), ("name", name.as_deref()), keys];
-                let changes = client
-                    .list(&format!("{}/changes", zone.path()), &filters, ("changes", "generation"))
-                    .await?;
-                return client.print(&changes, || describe(&changes));
+                let url = format!("{}/changes", zone.path());
+                let Some(limit) = limit.map(NonZeroUsize::get) else {
+                    let changes = client.list(&url, &filters, ("changes", "generation")).await?;
+                    return client.print(&changes, || describe(&changes));
+                };
+                let filters = [filters.as_slice(), &[("sort_dir", Some("desc"))]].concat();
+                let mut changes = client.list_first(&url, &filters, ("changes", "generation"), limit).await?;
+                let has_more = changes.len() > limit;
+                changes.truncate(limit);
+                changes.reverse();
+                client.print(&changes, || describe(&changes))?;
+                if has_more {
+                    note_limit(limit);
+                }
+                return Ok(());
             }
+            let limit = limit.map_or(DEFAULT_LIMIT_OF_ALL, NonZeroUsize::get);
             let name = name.as_deref().map(in_any_zone).transpose()?;
             let filters = [
                 ("since", since.as_deref()),
@@ -96,11 +111,15 @@ impl History {
             changes.truncate(limit);
             client.print(&changes, || describe(&changes))?;
             if has_more {
-                note(format_args!("These are the newest {limit} changes; --limit lists more."));
+                note_limit(limit);
             }
             Ok(())
         })
     }
+}
+
+fn note_limit(limit: usize) {
+    note(format_args!("These are the newest {limit} changes; --limit lists more."));
 }
 
 /// The pattern for a name that may be relative to any zone, or full without its final dot.
@@ -136,15 +155,14 @@ fn describe(changes: &[Reply<Change>]) -> String {
             Some("settings") => lines.push("  changed the zone's settings".into()),
             Some(event) => lines.push(format!("  {event} the zone")),
         }
+        lines.extend(change.zone_ttl.iter().map(|ttl| format!("  {}", plan::ttl_line(ttl))));
         if change.shortened {
             lines.push("  too large to show; its first recordsets are:".into());
             lines.extend(change.recordsets.iter().map(|set| format!("  {} {}", set.name, set.kind)));
             continue;
         }
-        for ChangedRecordset { name, kind, old, new } in &change.recordsets {
-            lines.extend(
-                plan::diff(name, kind, old.as_ref(), new.as_ref()).iter().map(|line| format!("  {line}")),
-            );
+        for ChangedRecordset { name, kind, sides } in &change.recordsets {
+            lines.extend(sides.diff(name, kind).iter().map(|line| format!("  {line}")));
         }
     }
     lines.iter().map(|line| wrapped(&printable(line))).collect()

@@ -1,6 +1,6 @@
 //! The plan that the API computes for a zone file or an edit, and its description.
 //!
-//! Invariant: every field but `pasted` is required. The plan decides whether a zone is created, changed or left alone,
+//! Invariant: every field but `pasted` and those of an undo is required. The plan decides whether a zone is created, changed or left alone,
 //! and whether the change needs `--force`, so no default would be safe.
 
 use std::path::Path;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::cli::client::api::reply::nullable;
-use crate::cli::client::api::resources::{Records, ServerFindings};
+use crate::cli::client::api::resources::{Altered, Records, ServerFindings};
 use crate::cli::client::zone_files::local::Remarks;
 
 #[derive(Debug, Deserialize)]
@@ -34,6 +34,8 @@ pub(in crate::cli::client) struct Plan {
     total_warnings: usize,
     notes: Vec<Finding>,
     total_notes: usize,
+    /// Present only if an undo changes the zone's TTL.
+    zone_ttl: Option<Altered<u32>>,
     /// Only a merge has it. It decides nothing.
     pasted: Option<Pasted>,
 }
@@ -61,10 +63,19 @@ pub(in crate::cli::client) struct Difference {
     pub(in crate::cli::client) kind: String,
     /// The file's line for each new record.
     pub(in crate::cli::client) lines: Vec<u32>,
+    #[serde(flatten)]
+    sides: Sides,
+}
+
+/// A recordset before and after a change.
+#[derive(Debug, Deserialize)]
+pub(super) struct Sides {
     #[serde(deserialize_with = "nullable")]
     old: Option<Records>,
     #[serde(deserialize_with = "nullable")]
     new: Option<Records>,
+    /// Present only if it changes.
+    description: Option<Altered<Option<String>>>,
 }
 
 impl Plan {
@@ -86,10 +97,8 @@ impl Plan {
     }
 
     pub(in crate::cli::client) fn diff(&self) -> Vec<String> {
-        self.differences
-            .iter()
-            .flat_map(|one| diff(&one.name, &one.kind, one.old.as_ref(), one.new.as_ref()))
-            .collect()
+        let sets = self.differences.iter().flat_map(|one| one.sides.diff(&one.name, &one.kind));
+        self.zone_ttl.iter().map(ttl_line).chain(sets).collect()
     }
 
     /// The plan as lines of a diff, followed by its findings. Empty if there is nothing to say.
@@ -104,24 +113,36 @@ impl Plan {
     }
 }
 
-/// One line for each record of a recordset, which starts with `-` if it goes and with `+` if it comes.
-pub(in crate::cli::client) fn diff(
-    name: &str,
-    kind: &str,
-    old: Option<&Records>,
-    new: Option<&Records>,
-) -> Vec<String> {
-    let record_lines = |side: &Records| -> Vec<String> {
-        let ttl = side.ttl.map(|ttl| format!(" {ttl}")).unwrap_or_default();
-        side.records.iter().map(|data| format!("{name}{ttl} {kind} {data}")).collect()
-    };
-    let (old, new) = (old.map(record_lines).unwrap_or_default(), new.map(record_lines).unwrap_or_default());
-    if old.is_empty() && new.is_empty() {
-        return vec![format!("- {name} {kind}, which has no records")];
+pub(in crate::cli::client) fn ttl_line(Altered { old, new }: &Altered<u32>) -> String {
+    format!("~ the zone's TTL, from {old} to {new}")
+}
+
+impl Sides {
+    /// One line for each record, which starts with `-` if it goes and with `+` if it comes. A line that starts with `~`
+    /// has the description.
+    pub(super) fn diff(&self, name: &str, kind: &str) -> Vec<String> {
+        let record_lines = |side: &Records| -> Vec<String> {
+            let ttl = side.ttl.map(|ttl| format!(" {ttl}")).unwrap_or_default();
+            if side.records.is_empty() {
+                return vec![format!("{name}{ttl} {kind}, which has no records")];
+            }
+            side.records.iter().map(|data| format!("{name}{ttl} {kind} {data}")).collect()
+        };
+        let old = self.old.as_ref().map(record_lines).unwrap_or_default();
+        let new = self.new.as_ref().map(record_lines).unwrap_or_default();
+        let gone = old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}"));
+        let present =
+            new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' }));
+        let shown = |text: Option<&str>| text.map_or_else(|| "none".to_owned(), |text| format!("\"{text}\""));
+        let description = self.description.iter().map(|Altered { old, new }| {
+            format!(
+                "~ {name} {kind} description, from {} to {}",
+                shown(old.as_deref()),
+                shown(new.as_deref())
+            )
+        });
+        gone.chain(present).chain(description).collect()
     }
-    let gone = old.iter().filter(|record| !new.contains(record)).map(|record| format!("- {record}"));
-    gone.chain(new.iter().map(|record| format!("{} {record}", if old.contains(record) { ' ' } else { '+' })))
-        .collect()
 }
 
 impl Summary {

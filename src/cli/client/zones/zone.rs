@@ -119,12 +119,16 @@ pub(in crate::cli) enum ZoneRequest {
     },
     /// List a zone's changes, oldest first, or those of all zones.
     History(History),
-    /// Restore the records that a zone had under an earlier serial.
+    /// Restore the records and the TTL that a zone had after an earlier change, or under an earlier serial.
     Rollback {
         /// The zone's name or id.
         zone: String,
         /// A serial from `ordain zone history`.
-        serial: u32,
+        #[arg(required_unless_present = "change")]
+        serial: Option<u32>,
+        /// In place of a serial, the number of the last change to keep. Several changes can share a serial.
+        #[arg(long, value_name = "NUMBER", conflicts_with = "serial")]
+        change: Option<u64>,
         /// Print the changes without making them.
         #[arg(long, conflicts_with = "wait")]
         dry_run: bool,
@@ -221,8 +225,11 @@ impl ZoneRequest {
                 None => files::export(client, &zone.unwrap_or_default()).await,
             }),
             Self::History(history) => history.run(),
-            Self::Rollback { zone, serial, dry_run, options } => options.api.run(async |client| {
-                let body = json!({"serial": serial, "dry_run": dry_run});
+            Self::Rollback { zone, serial, change, dry_run, options } => options.api.run(async |client| {
+                let body = match change {
+                    Some(change) => json!({"change": change, "dry_run": dry_run}),
+                    None => json!({"serial": serial, "dry_run": dry_run}),
+                };
                 let zone = client.zone(&zone).await?;
                 client.change(&zone, "tasks/rollback", body, options.wait).await
             }),

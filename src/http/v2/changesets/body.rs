@@ -8,11 +8,12 @@ use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::serial::Serial;
 use ordain_domain::ids::{RecordsetId, ZoneId};
 use ordain_domain::violation::{PathElement, ValidatorValue, Violation, ViolationBudget};
-use ordain_domain::zone::changeset::{Applied, Item, Step, Subject};
+use ordain_domain::zone::changeset::{Item, MAX_REFUSED_ITEMS, Reverted, Step, Subject};
 use ordain_domain::zone::generation::Generation;
+use ordain_domain::zone::history::RollbackPoint;
 use serde_json::{Map, Value};
 
-use crate::actors::central::api::changes::{ApplyChangeset, RollbackZone};
+use crate::actors::central::api::changes::{ApplyChangeset, RestoreZone};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Field, FieldSet, field, list, name_at, put};
@@ -26,6 +27,7 @@ use crate::transport::{Fault, FaultCode};
 #[derive(Default)]
 pub(super) struct Given {
     serial: Option<Serial>,
+    change: Option<Generation>,
     dry_run: bool,
     is_from_file: bool,
     undoes: Option<Generation>,
@@ -57,11 +59,11 @@ pub(super) const CHANGESET: FieldSet<Given> = FieldSet {
         field("undoes")
             .range(1, i64::MAX)
             .typed::<Option<u64>>(
-                "The number of the change that this one reverses. What that deleted returns with its id, owner and description.",
+                "The number of the change that this one reverses. What that deleted returns with its id, owner and description. The zone's TTL returns too.",
             )
             .set(|to, input| match input.value {
                 Value::Null => Ok(()),
-                value => put(&mut to.undoes, generation(value)),
+                value => put(&mut to.undoes, generation(value, "undoes")),
             }),
         field("changes").required().typed::<super::Changes>("").deferred(),
     ],
@@ -70,11 +72,20 @@ pub(super) const ROLLBACK: FieldSet<Given> = FieldSet {
     resource: "rollback",
     read_only: &[],
     fields: &[
+        field("change")
+            .range(1, i64::MAX)
+            .typed::<Option<u64>>("The number of the last change to keep.")
+            .set(|to, input| match input.value {
+                Value::Null => Ok(()),
+                value => put(&mut to.change, generation(value, "change")),
+            }),
         field("serial")
-            .required()
             .range(0, MAX_SERIAL)
-            .typed::<u32>("The earlier serial to restore.")
-            .set(|to, input| put(&mut to.serial, serial(input.value, "serial"))),
+            .typed::<Option<u32>>("In place of a change, the earlier serial to restore.")
+            .set(|to, input| match input.value {
+                Value::Null => Ok(()),
+                value => put(&mut to.serial, serial(value, "serial")),
+            }),
         DRY_RUN,
     ],
 };
@@ -100,12 +111,12 @@ pub(crate) struct Replacements(HashMap<u32, Fault>);
 
 impl Replacements {
     /// Reports central's result in terms of the submitted items.
-    pub(crate) fn restore(mut self, result: Result<Applied, ApiError>) -> Result<Applied, ApiError> {
+    pub(crate) fn restore(mut self, result: Result<Reverted, ApiError>) -> Result<Reverted, ApiError> {
         match result {
-            Ok(mut applied) => {
-                let effects = (0..).zip(&mut applied.effects).filter(|(at, _)| self.0.contains_key(at));
+            Ok(mut done) => {
+                let effects = (0..).zip(&mut done.applied.effects).filter(|(at, _)| self.0.contains_key(at));
                 effects.for_each(|(_, effect)| effect.step = Step::Upsert);
-                Ok(applied)
+                Ok(done)
             }
             Err(ApiError::Fault(mut fault)) => {
                 for found in std::mem::take(&mut fault.details) {
@@ -132,64 +143,112 @@ pub(crate) fn changeset(
     supported: &[RecordType],
     max_items: usize,
 ) -> Result<ParsedChangeset, ApiError> {
-    let Given { serial: if_serial, dry_run, is_from_file, undoes } = CHANGESET.read(object).map_err(plain)?;
+    let mut reader = Reader::new(object, zone_id, supported)?;
     let given = match object.get("changes").unwrap_or(&Value::Null) {
-        Value::Array(given) if !given.is_empty() && given.len() <= max_items => given,
-        Value::Array(given) if given.is_empty() => {
-            return Err(changes_error("A change set must have at least one item", "minItems", list("1")));
-        }
-        Value::Array(_) => {
-            let message = format!("A change set must have at most {max_items} items");
-            return Err(changes_error(&message, "maxItems", ValidatorValue::Text(max_items.to_string())));
-        }
+        Value::Array(given) => given,
         Value::Null => {
             return Err(changes_error("'changes' is a required property", "required", list("changes")));
         }
         _ => return Err(changes_error("'changes' must be a list", "type", list("list"))),
     };
-    let mut items = Vec::with_capacity(given.len());
-    let mut violations = Vec::new();
-    let mut replacements = Replacements::default();
-    // The errors of replacements are rarely reported, so they must not use up the budget of the others.
-    let (mut budget, mut budget_of_replacements) = (ViolationBudget::default(), ViolationBudget::default());
+    reader.expect(given.len(), max_items)?;
     for (at, value) in (0_u32..).zip(given) {
-        let read = |upsert| item(at, value, zone_id, supported, upsert, is_from_file).map_err(plain);
+        reader.add(at, value)?;
+    }
+    Ok(reader.finish())
+}
+
+/// A change set whose items are being parsed.
+pub(super) struct Reader<'a> {
+    parsed: ParsedChangeset,
+    supported: &'a [RecordType],
+    budget: ViolationBudget,
+    /// The errors of replacements are rarely reported, so they must not use up the budget of the others.
+    budget_of_replacements: ViolationBudget,
+}
+
+impl<'a> Reader<'a> {
+    /// Reads the members of `object` other than its changes.
+    pub(super) fn new(
+        object: &Object,
+        zone_id: ZoneId,
+        supported: &'a [RecordType],
+    ) -> Result<Self, ApiError> {
+        let Given { serial: if_serial, dry_run, is_from_file, undoes, .. } =
+            CHANGESET.read(object).map_err(plain)?;
+        let parsed = ParsedChangeset {
+            message: ApplyChangeset { zone_id, if_serial, dry_run, items: Vec::new() },
+            violations: Vec::new(),
+            replacements: Replacements::default(),
+            is_from_file,
+            undoes,
+        };
+        Ok(Self {
+            parsed,
+            supported,
+            budget: ViolationBudget::default(),
+            budget_of_replacements: ViolationBudget::default(),
+        })
+    }
+
+    /// Checks the number of items. An undo needs none, because it may restore only the zone's TTL.
+    pub(super) fn expect(&mut self, count: usize, max_items: usize) -> Result<(), ApiError> {
+        if count == 0 && self.parsed.undoes.is_none() {
+            return Err(changes_error("A change set must have at least one item", "minItems", list("1")));
+        }
+        if count > max_items {
+            let message = format!("A change set must have at most {max_items} items");
+            return Err(changes_error(&message, "maxItems", ValidatorValue::Text(max_items.to_string())));
+        }
+        self.parsed.message.items.reserve(count);
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, at: u32, value: &Value) -> Result<(), ApiError> {
+        let ParsedChangeset { message, violations, replacements, is_from_file, .. } = &mut self.parsed;
+        let zone_id = message.zone_id;
+        let read = |upsert| item(at, value, zone_id, self.supported, upsert, *is_from_file).map_err(plain);
         match read(Step::Upsert) {
-            Ok(item) => items.push(item),
+            Ok(item) => message.items.push(item),
             Err(ApiError::Fault(mut fault)) => match read(Step::Replace) {
                 Ok(item) => {
-                    items.push(item);
-                    budget_of_replacements.trim(&mut fault.details);
+                    message.items.push(item);
+                    self.budget_of_replacements.trim(&mut fault.details);
                     replacements.0.insert(at, fault);
                 }
+                Err(_) if violations.len() >= MAX_REFUSED_ITEMS => {}
                 Err(_) => {
-                    budget.trim(&mut fault.details);
+                    self.budget.trim(&mut fault.details);
                     violations.extend(at_item(at, fault));
                 }
             },
             Err(other) => return Err(other),
         }
+        Ok(())
     }
-    Ok(ParsedChangeset {
-        message: ApplyChangeset { zone_id, if_serial, dry_run, items },
-        violations,
-        replacements,
-        is_from_file,
-        undoes,
-    })
+
+    pub(super) fn finish(self) -> ParsedChangeset {
+        self.parsed
+    }
 }
 
-pub(crate) fn rollback(object: &Object, zone_id: ZoneId) -> Result<RollbackZone, ApiError> {
-    let Given { serial: Some(serial), dry_run, .. } = ROLLBACK.read(object).map_err(plain)? else {
-        return Err(Fault::violations(vec![Violation {
-            path: vec![name_at("serial")],
-            message: "'serial' is a required property".to_owned(),
-            validator: "required".to_owned(),
-            validator_value: list("serial"),
-        }])
-        .into());
+pub(crate) fn rollback(object: &Object, zone_id: ZoneId) -> Result<RestoreZone, ApiError> {
+    let Given { serial, change, dry_run, .. } = ROLLBACK.read(object).map_err(plain)?;
+    let to = match (change, serial) {
+        (Some(change), None) => RollbackPoint::Change(change),
+        (None, Some(serial)) => RollbackPoint::Serial(serial),
+        (Some(_), Some(_)) => return Err(ApiError::bad_request("give either change or serial")),
+        (None, None) => {
+            return Err(Fault::violations(vec![Violation {
+                path: vec![name_at("serial")],
+                message: "'change' or 'serial' is a required property".to_owned(),
+                validator: "required".to_owned(),
+                validator_value: list("serial"),
+            }])
+            .into());
+        }
     };
-    Ok(RollbackZone { zone_id, serial, dry_run })
+    Ok(RestoreZone { zone_id, to, dry_run })
 }
 
 /// Parses one item. If it is an `upsert` by name, it gets the step `upsert_as`.
@@ -285,9 +344,11 @@ fn serial(value: &Value, field: &str) -> Result<Serial, ApiError> {
         .map_err(|_| bad_value(format_args!("{field} must be a serial from 0 to {}", u32::MAX)))
 }
 
-fn generation(value: &Value) -> Result<Generation, ApiError> {
-    let number = u64::try_from(integer(value, "undoes")?).ok().filter(|number| *number > 0);
-    number.map(Generation::new).ok_or_else(|| bad_value("undoes must be the number of a change"))
+fn generation(value: &Value, field: &str) -> Result<Generation, ApiError> {
+    let number = u64::try_from(integer(value, field)?).ok().filter(|number| *number > 0);
+    number
+        .map(Generation::new)
+        .ok_or_else(|| bad_value(format_args!("{field} must be the number of a change")))
 }
 
 fn boolean(value: &Value, field: &str) -> Result<bool, ApiError> {

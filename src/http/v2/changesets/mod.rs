@@ -3,24 +3,28 @@
 //! A rejected changeset reports all of its errors in one response, both syntactic and semantic.
 
 pub(crate) mod body;
+mod large;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use ordain_domain::auth::policy::Rule;
 use ordain_domain::ids::{RecordsetId, ZoneId};
-use ordain_domain::zone::changeset::{Applied, ItemOutcome};
+use ordain_domain::zone::changeset::{Applied, ItemOutcome, Reverted};
 use ordain_domain::zone::edit_id::EditId;
 use ordain_domain::zone::generation::Generation;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::changes::TtlView;
+use super::plans::blocking;
 use super::recordsets::view::RecordsetView;
 use super::warnings::{self, WarningView};
 use super::{HandlerResult, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
-use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo};
+use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo, UndoChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::extract::body::Object;
+use crate::http::extract::body::{Object, SizedBody, Streamed};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{
@@ -45,7 +49,7 @@ pub(super) fn routes(routes: &mut Routes) {
             .fails(&[409, 412])
     });
     routes.at("/zones/{zone_id}/tasks/rollback", method_not_allowed).post(roll_back, || {
-        Operation::new("rollbackZone", "Restores a zone's recordsets to an earlier serial")
+        Operation::new("rollbackZone", "Restores a zone's recordsets and TTL to an earlier change or serial")
             .takes(Body::named(
                 "Rollback",
                 "A request to restore a zone's earlier recordsets.",
@@ -59,7 +63,7 @@ pub(super) fn routes(routes: &mut Routes) {
 }
 
 #[derive(JsonSchema)]
-#[schemars(inline, extend("minItems" = 1))]
+#[schemars(inline, description = "At least one, except in an undo.")]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Changes(Vec<Change>);
 
@@ -105,19 +109,29 @@ fn reject_in_query(ctx: &Ctx, members: &[&str]) -> Result<(), ApiError> {
     }
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
+async fn create(ctx: Ctx, path: ZonePath, stream: Streamed) -> HandlerResult {
     reject_in_query(&ctx, &["dry_run", "if_serial"])?;
     // The pipeline has put a well-formed id into the request id.
     super::activity::edit_id(ctx.query.get("edit_id"))?;
-    let settings = &ctx.api.settings;
-    let (supported, max_items) = (&settings.supported_types, settings.max_changeset_items);
-    let read = body::changeset(&object, path.zone_id, supported, max_items)?;
-    // The tree is several times as large as the items, and the write may wait for long.
-    drop(object);
+    // The parsed tree is dropped here, because the write may wait for long.
+    let (read, _permit) = match SizedBody::read(&ctx, stream, Rule::FindRecordsets).await? {
+        SizedBody::Small(object) => {
+            let settings = &ctx.api.settings;
+            let max_items = settings.max_changeset_items;
+            (body::changeset(&object, path.zone_id, &settings.supported_types, max_items)?, None)
+        }
+        SizedBody::Large(text, permit) => {
+            let api = ctx.api.clone();
+            // The task owns the permit, because it goes on if the client leaves.
+            let parse = move || (large::changeset(&text, path.zone_id, &api.settings), permit);
+            let (read, permit) = blocking(parse).await?;
+            (read?, Some(permit))
+        }
+    };
     let send = |message| apply(&ctx, message, read.is_from_file, read.undoes);
     if read.violations.is_empty() {
-        let applied = read.replacements.restore(send(read.message).await)?;
-        return Ok(respond(&ctx, &applied).await);
+        let done = read.replacements.restore(send(read.message).await)?;
+        return Ok(respond(&ctx, &done).await);
     }
     // Dry-run the well-formed items too, so that the client gets all errors in one response.
     let dry_run_error = match read.message.items.is_empty() {
@@ -134,31 +148,33 @@ async fn apply(
     changeset: ApplyChangeset,
     is_from_file: bool,
     undoes: Option<Generation>,
-) -> Result<Applied, ApiError> {
+) -> Result<Reverted, ApiError> {
     if let Some(undoes) = undoes {
-        ctx.write_unless_abandoned(ApplyUndo { changeset, undoes, is_from_file }).await
+        ctx.write_unless_abandoned(UndoChange(ApplyUndo { changeset, undoes, is_from_file })).await
     } else if is_from_file {
-        ctx.write_unless_abandoned(ApplyFileChanges(changeset)).await
+        ctx.write_unless_abandoned(ApplyFileChanges(changeset)).await.map(Reverted::from)
     } else {
-        ctx.write_unless_abandoned(changeset).await
+        ctx.write_unless_abandoned(changeset).await.map(Reverted::from)
     }
 }
 
 async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
-    reject_in_query(&ctx, &["dry_run", "serial"])?;
+    reject_in_query(&ctx, &["dry_run", "serial", "change"])?;
     let message = body::rollback(&object, path.zone_id)?;
-    let applied = ctx.write_unless_abandoned(message).await?;
-    Ok(respond(&ctx, &applied).await)
+    let done = ctx.write_unless_abandoned(message).await?;
+    Ok(respond(&ctx, &done).await)
 }
 
 /// Returns 202 if the zone changed, otherwise 200.
-async fn respond(ctx: &Ctx, applied: &Applied) -> HttpResponse {
-    let pending = !applied.dry_run && applied.changes_anything();
-    let status = if pending { StatusCode::ACCEPTED } else { StatusCode::OK };
+async fn respond(ctx: &Ctx, done: &Reverted) -> HttpResponse {
+    let applied = &done.applied;
+    let status = if done.is_pending() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let [warnings, notes] =
         warnings::of_applied(ctx, applied).await.map(|all| Some(all).filter(|all| !all.is_empty()));
     let edit_id = EditId::of_request(&ctx.cx.request.to_string()).map(|edit| edit.to_string());
-    json(&mut HttpResponse::build(status), &View { edit_id, warnings, notes, ..View::of(applied, &ctx.base) })
+    let zone_ttl = done.zone_ttl.map(TtlView::from);
+    let view = View { edit_id, zone_ttl, warnings, notes, ..View::of(applied, &ctx.base) };
+    json(&mut HttpResponse::build(status), &view)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -180,6 +196,9 @@ struct View<'a> {
     /// True if this was a dry run and nothing was applied.
     dry_run: bool,
     changes: Vec<Changed<'a>>,
+    /// Present only if the zone's TTL changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone_ttl: Option<TtlView>,
     /// True if the results after the first 8 MiB lack their records. Otherwise missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     shortened: Option<bool>,
@@ -222,6 +241,7 @@ impl<'a> View<'a> {
             changes: effects.iter().map(changed).collect(),
             shortened: (applied.complete_results() < effects.len()).then_some(true),
             edit_id: None,
+            zone_ttl: None,
             warnings: None,
             notes: None,
             links: Links::only("zone", Link::zone(base, zone.id)),

@@ -231,6 +231,8 @@ fn name_zone(bytes: Vec<u8>, given: Option<Name>, file_name: &str) -> Result<(St
     Apex::find_allowing(&text, name.as_ref(), |_| true).map(|apex| (text, apex))
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Fault> {
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Fault> {
     tokio::task::spawn_blocking(work).await.map_err(|error| Fault::internal("unknown", error.to_string()))
 }

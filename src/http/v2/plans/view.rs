@@ -9,15 +9,17 @@ use ordain_domain::dns::ttl::Ttl;
 use ordain_domain::dns::zonefile::Report;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::zone::Zone;
-use ordain_domain::zone::changeset::{Step, fitting};
+use ordain_domain::zone::changeset::{MAX_ITEMS, Step, fitting};
 use ordain_domain::zone::file_plan::{Difference, Limits, Plan};
+use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::record_rules::{Held, check_records};
 use ordain_domain::zone::recordset_rules::{check_creatable, check_owner};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use crate::http::openapi::{NewChangesetSchema, StepSchema};
+use crate::http::v2::changes::{DescriptionView, TtlView};
 use crate::http::v2::imports::{FindingView, findings};
 
 /// Room for the change set's other members, such as the `dry_run` that a client adds.
@@ -38,9 +40,12 @@ pub(super) struct View<'a> {
     mass_deletion: bool,
     /// Deletions, then replacements, then creations, in the order of the change set's items.
     differences: Vec<DifferenceView<'a>>,
+    /// Present only if the zone's TTL changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone_ttl: Option<TtlView>,
     /// The body for `createChangeset`. Null if nothing differs, if there are errors, or if a file has no zone.
     #[schemars(with = "Option<NewChangesetSchema>")]
-    changeset: Option<serde_json::Map<String, Value>>,
+    changeset: Option<ChangesetBody<'a>>,
     errors: Vec<FindingView<'a>>,
     total_errors: u64,
     warnings: Vec<FindingView<'a>>,
@@ -48,6 +53,21 @@ pub(super) struct View<'a> {
     /// What is worth knowing, but probably breaks nothing.
     notes: Vec<FindingView<'a>>,
     total_notes: u64,
+}
+
+#[derive(Serialize)]
+struct ChangesetBody<'a> {
+    #[serde(serialize_with = "items")]
+    changes: &'a [Difference<'a>],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from_zone_file: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undoes: Option<u64>,
+}
+
+/// Builds one item at a time, because all of them would take many times the size of their text.
+fn items<S: Serializer>(differences: &[Difference<'_>], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(differences.iter().map(item))
 }
 
 /// Numbers of recordsets.
@@ -74,6 +94,9 @@ struct DifferenceView<'a> {
     lines: &'a [u32],
     old: Option<Side<'a>>,
     new: Option<Side<'a>>,
+    /// Present only if an undo changes the description.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<DescriptionView<'a>>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -95,7 +118,7 @@ impl<'a> View<'a> {
     ) -> Self {
         let all = plan.map(|plan| plan.differences.as_slice()).unwrap_or_default();
         let mut body = None;
-        if let Some(plan) = plan.filter(|plan| zone.is_some() && plan.total() > 0) {
+        if let Some(plan) = plan.filter(|plan| zone.is_some() && plan.changes_anything()) {
             body = changeset(plan, limits).map_err(|message| report.errors.add(None, message)).ok();
         }
         // The plan's own come first, so that the checker's cannot push them out of the list.
@@ -126,6 +149,7 @@ impl<'a> View<'a> {
                 .take(listed.min(limits.items))
                 .map(|one| DifferenceView::of(one, default_ttl))
                 .collect(),
+            zone_ttl: plan.and_then(|plan| plan.zone_ttl).map(TtlView::from),
             changeset: body,
             errors: findings(&report.errors),
             total_errors: report.errors.total(),
@@ -139,7 +163,7 @@ impl<'a> View<'a> {
     /// Has the change set applied like a zone file, whose aliases start with their addresses in an empty zone.
     pub(super) fn apply_as_file(&mut self) {
         if let Some(body) = &mut self.changeset {
-            body.insert("from_zone_file".to_owned(), true.into());
+            body.from_zone_file = Some(true);
         }
     }
 }
@@ -158,6 +182,10 @@ impl<'a> DifferenceView<'a> {
             lines: new.as_ref().map(|new| new.lines.as_slice()).unwrap_or_default(),
             old: old.map(|old| side(old.ttl, &old.records)),
             new: new.as_ref().map(|new| side(new.ttl, &new.records)),
+            description: new
+                .as_ref()
+                .and_then(|new| new.restored_description.as_ref())
+                .map(DescriptionView::of),
         }
     }
 }
@@ -170,39 +198,37 @@ fn new_bytes(difference: &Difference<'_>) -> usize {
     difference.new.iter().flat_map(|new| &new.records).map(String::len).sum()
 }
 
-fn changeset(plan: &Plan<'_>, limits: Limits) -> Result<serde_json::Map<String, Value>, String> {
-    let too_large = |size: String| {
-        format!("{size}; change fewer at a time, or raise [central] max_changeset_items on the server")
-    };
+fn changeset<'a>(plan: &'a Plan<'a>, limits: Limits) -> Result<ChangesetBody<'a>, String> {
+    let advice =
+        if limits.items < MAX_ITEMS { ", or raise [central] max_changeset_items on the server" } else { "" };
+    let too_large = |size: String| format!("{size}; change fewer at a time{advice}");
     let (count, Limits { items, body }) = (plan.total(), limits);
     if count > items {
         return Err(too_large(format!("{count} recordsets differ, but a change set holds at most {items}")));
     }
-    // The exact size takes two copies of the records, so it is not computed for a plan that is far too large.
+    // The exact size takes long to compute for a plan that is far too large.
     let is_huge = plan.differences.iter().map(new_bytes).sum::<usize>() > body.max(MAX_LISTED_BYTES);
     if plan.differences.len() < count || is_huge {
         return Err(too_large(format!(
             "the changed recordsets take more than the {body} bytes that a change set holds"
         )));
     }
-    let changes: Value = plan.differences.iter().map(item).collect();
-    let bytes = changes.to_string().len() + SPARE_BYTES;
+    let bytes =
+        plan.differences.iter().map(|one| item(one).to_string().len() + 1).sum::<usize>() + 1 + SPARE_BYTES;
     if bytes > body {
         return Err(too_large(format!(
             "the changed recordsets take {bytes} bytes, but a change set holds at most {body}"
         )));
     }
-    let mut body = serde_json::Map::from_iter([("changes".to_owned(), changes)]);
-    // The member loosens the checks of names and data, so it is set only if it is needed.
-    if plan.differences.iter().any(needs_rules_of_import) {
-        body.insert("from_zone_file".to_owned(), true.into());
-    }
     // A deletion restores nothing but a managed delegation.
     let restores = |one: &Difference<'_>| one.new.is_some() || one.kind == RecordType::Ns;
-    if let Some(generation) = plan.undoes.filter(|_| plan.differences.iter().any(restores)) {
-        body.insert("undoes".to_owned(), generation.number().into());
-    }
-    Ok(body)
+    let undoes = plan.undoes.filter(|_| plan.zone_ttl.is_some() || plan.differences.iter().any(restores));
+    Ok(ChangesetBody {
+        changes: &plan.differences,
+        // The member loosens the checks of names and data, so it is set only if it is needed.
+        from_zone_file: plan.differences.iter().any(needs_rules_of_import).then_some(true),
+        undoes: undoes.map(Generation::number),
+    })
 }
 
 /// Whether a difference has a name or a record that an ordinary change set would refuse.
@@ -221,8 +247,12 @@ fn needs_rules_of_import(Difference { name, kind, old, new }: &Difference<'_>) -
 fn item(difference: &Difference<'_>) -> Value {
     let Difference { name, kind, old, new } = difference;
     let (ttl, records) = (new.as_ref().and_then(|new| new.ttl), new.as_ref().map(|new| &new.records));
-    let description =
-        old.and_then(|old| old.description.as_deref()).or_else(|| new.as_ref()?.description.as_deref());
+    let description = match new.as_ref().and_then(|new| new.restored_description.as_ref()) {
+        Some(restored) => restored.new.as_deref(),
+        None => {
+            old.and_then(|old| old.description.as_deref()).or_else(|| new.as_ref()?.description.as_deref())
+        }
+    };
     match old {
         None => {
             let mut item = json!({"op": "create", "name": name.as_str(), "type": kind.to_string(), "ttl": ttl, "records": records});

@@ -67,13 +67,14 @@ fn only_unmanaged_records_are_counted() {
 }
 
 #[test]
-fn empty_recordsets_are_not_published() {
+fn empty_recordsets_are_journaled_but_not_served() {
     let empty = plain(0);
     for (before, after) in [(None, Some(&empty)), (Some(&empty), None)] {
-        assert!(!needs_generation(before, after));
-        assert_eq!(journal_entry(Generation::FIRST, before, after), None);
+        assert!(needs_generation(before, after));
+        let (entry, unserved) = journal_entry(Generation::FIRST, before, after).unwrap();
+        assert!(entry.before.is_none() && entry.after.is_none() && unserved.is_change());
     }
-    let filled = journal_entry(Generation::FIRST, Some(&empty), Some(&plain(1))).unwrap();
+    let (filled, _) = journal_entry(Generation::FIRST, Some(&empty), Some(&plain(1))).unwrap();
     assert!(filled.before.is_none() && filled.after.is_some());
     assert_eq!(written(&zone(), None, plain(0)).status, Status::Active);
     assert_eq!(deleted(plain(0), Timestamp::default()).status, Status::Active);

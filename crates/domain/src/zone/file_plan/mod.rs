@@ -20,6 +20,7 @@ use std::collections::{HashMap, HashSet};
 pub use self::ignore::Ignore;
 use super::changeset::Step;
 use super::generation::Generation;
+use super::history::{DescriptionChange, TtlChange};
 use super::ownership::{Editor, Manager, Operation, Verdict};
 use super::recordset::Recordset;
 use super::recordset_rules::is_delegation;
@@ -88,6 +89,8 @@ pub struct Content {
     pub lines: Vec<u32>,
     /// For a recordset that has none yet. It is never a difference by itself.
     pub description: Option<String>,
+    /// Only an undo changes a description.
+    pub restored_description: Option<DescriptionChange>,
 }
 
 /// One recordset to change. At least one side is set.
@@ -117,6 +120,8 @@ pub struct Plan<'a> {
     pub notes: Findings,
     /// The change that the plan reverses.
     pub undoes: Option<Generation>,
+    /// Only an undo changes the zone's TTL.
+    pub zone_ttl: Option<TtlChange>,
 }
 
 impl Difference<'_> {
@@ -136,6 +141,10 @@ impl<'a> Plan<'a> {
 
     pub fn total(&self) -> usize {
         self.counts.values().sum()
+    }
+
+    pub fn changes_anything(&self) -> bool {
+        self.total() > 0 || self.zone_ttl.is_some()
     }
 
     /// Starts the plan with the deletions of the recordsets that the file lacks.
@@ -353,5 +362,6 @@ fn content(new: &LocatedSet, old: Option<&Recordset>, default_ttl: Option<Ttl>) 
         records,
         lines,
         description: new.description.clone(),
+        restored_description: None,
     }
 }

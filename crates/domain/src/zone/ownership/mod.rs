@@ -228,27 +228,19 @@ impl Editor {
 pub struct FormerSet {
     id: RecordsetId,
     pub project_id: Option<ProjectId>,
-    description: Option<String>,
+    pub description: Option<String>,
     version: u64,
 }
 
 impl FormerSet {
-    /// `None` unless the write deletes a user's recordset or its description. Managed ones are never restored.
+    /// `None` unless the write deletes a user's recordset. Managed ones are never restored.
     pub fn lost_by(before: Option<&Recordset>, after: Option<&Recordset>) -> Option<Self> {
-        let old = before.filter(|old| !old.managed)?;
-        let is_lost = after.is_none_or(|new| old.description.is_some() && new.description.is_none());
-        is_lost.then(|| Self {
+        before.filter(|old| !old.managed && after.is_none()).map(|old| Self {
             id: old.id,
             project_id: old.project_id.clone(),
             description: old.description.clone(),
             version: old.version,
         })
-    }
-
-    /// Gives the same recordset its description again, unless it has got another.
-    pub fn describe(&self, new: Recordset) -> Recordset {
-        let lost = self.description.clone().filter(|_| new.id == self.id);
-        Recordset { description: new.description.clone().or(lost), ..new }
     }
 
     /// Takes note of a later loss at the same name and type.
@@ -262,6 +254,7 @@ impl FormerSet {
     /// deletion holds.
     pub fn restore(&self, new: Recordset) -> Recordset {
         let Self { id, project_id, description, version } = self.clone();
+        let description = new.description.clone().or(description);
         Recordset { id, project_id, description, version: version + 2, ..new }
     }
 }

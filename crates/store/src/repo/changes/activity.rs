@@ -17,10 +17,9 @@ use ordain_domain::page::Scope;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::Zone;
 use ordain_domain::zone::activity::{Change, ChangeKind, Changes, OriginFilter, Position, Selection};
-use ordain_domain::zone::delta::{JournalEntry, fold};
 use ordain_domain::zone::edit_id::EditId;
 use ordain_domain::zone::generation::Generation;
-use ordain_domain::zone::history::{Author, ChangedSet, UPDATE_KEY_PREFIX};
+use ordain_domain::zone::history::{Author, UPDATE_KEY_PREFIX, fold};
 
 use crate::driver::{Dialect, Tx};
 use crate::error::StoreError;
@@ -33,6 +32,8 @@ use crate::value::{Value, args};
 const MAX_CHANGES: u64 = 100;
 /// A page ends with the change that reaches this size, and a larger change is shortened.
 const PAGE_BYTES: u64 = 1 << 20;
+/// The size up to which a change can be undone. It must fit into a message.
+const UNDO_BYTES: u64 = 28 << 20;
 /// The journal entries that a list reads before it becomes a search.
 const RECENT_ENTRIES: u64 = 5000;
 /// The numbers that markers have in `after_ttl`. That column has no other meaning in an entry without records.
@@ -75,7 +76,7 @@ impl Listing<'_> {
         let limit = self.selection.limit.clamp(1, MAX_CHANGES);
         let (mut page, mut zones, mut bytes) = (Changes::default(), Vec::<Zone>::new(), 0);
         // One zone's change is read to undo it, which needs its records.
-        let budget = if self.selection.zone_id.is_some() { journal::PAGE_BYTES } else { PAGE_BYTES };
+        let budget = if self.selection.zone_id.is_some() { UNDO_BYTES } else { PAGE_BYTES };
         let author = self.author_of_edit(tx, effort).await?;
         for mut first in self.first_entries(tx, limit + 1, effort, author.as_ref(), "DESC").await? {
             if page.items.len() as u64 == limit || bytes >= PAGE_BYTES {
@@ -116,7 +117,7 @@ impl Listing<'_> {
         let (dialect, Selection { zone_id, after, since, .. }) = (tx.dialect(), self.selection);
         let mut query = Query::new(&format!(
             "SELECT {}, c.* FROM (SELECT j.zone_id, j.generation AS number, j.at, j.request_id, j.user_id, \
-             j.project_id AS author_project, CASE WHEN j.kind = 'TYPE0' THEN j.after_ttl END AS marker, \
+             j.project_id AS author_project, CASE WHEN j.kind = 'TYPE0' THEN j.after_ttl END AS marker, j.unserved, \
              z.deleted <> '0' AS is_gone FROM ",
             zones::COLUMNS
         ));
@@ -249,13 +250,13 @@ async fn load(
     let (columns, order) = if is_large {
         (journal::WITHOUT_RECORDS, format!("is_managed, seq LIMIT {}", journal::SHORTENED_ENTRIES))
     } else {
-        ("generation, name, kind, before_ttl, before_records, after_ttl, after_records", "seq".to_owned())
+        (journal::WHOLE, "seq".to_owned())
     };
     let sql = format!("SELECT {columns}, {} AS is_managed {source} ORDER BY {order}", journal::IS_MANAGED);
     let (mut of_users, mut managed) = (Vec::new(), Vec::new());
     for mut row in tx.rows(sql, args![zone.id, position.generation]).await? {
         let entries = if row.bool("is_managed")? { &mut managed } else { &mut of_users };
-        entries.push(journal::entry(row)?);
+        entries.push(journal::set_change(row)?);
     }
     let marker = first.int_opt("marker")?;
     let (kind, entries) = match MARKERS.iter().find(|(_, number)| Some(*number) == marker) {
@@ -264,15 +265,16 @@ async fn load(
         None => (ChangeKind::Records, of_users),
     };
     // Without their records, most replacements would fold to nothing.
-    let entries = if is_large { entries } else { fold(entries) };
-    let set = |JournalEntry { name, kind, before, after, .. }| ChangedSet { name, kind, before, after };
+    let sets = if is_large { entries } else { fold(entries) };
     Ok(Change {
         position,
         zone_name: zone.name.clone(),
         is_zone_deleted: first.bool("is_gone")? || zone.progress.is_deleting(),
         author: read_author(&mut first)?,
         kind,
-        sets: entries.into_iter().map(set).collect(),
+        is_shortened: is_large && !sets.is_empty(),
+        sets,
+        zone_ttl: journal::unserved(&mut first)?.zone_ttl,
     })
 }
 

@@ -12,10 +12,10 @@ use ordain_domain::dns::serial::Serial;
 use ordain_domain::ids::{ProjectId, ZoneId};
 use ordain_domain::page::{Direction, Page};
 use ordain_domain::time::Timestamp;
-use ordain_domain::zone::delta::{JournalEntry, RrSet, fold};
+use ordain_domain::zone::delta::RrSet;
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::history::{
-    Author, ChangeFilter, ChangePage, ChangedSet, MOST, Since, UPDATE_KEY_PREFIX, ZoneChange,
+    Author, ChangeFilter, ChangePage, HistoryItem, MOST, SetChange, Since, UPDATE_KEY_PREFIX, fold,
 };
 
 use crate::driver::{Dialect, Tx};
@@ -40,7 +40,7 @@ pub async fn find_if_small(
     filter: &ChangeFilter,
     page: &ChangePage,
     without_keys: bool,
-) -> Result<Option<Result<Page<ZoneChange>, usize>>, StoreError> {
+) -> Result<Option<Result<Page<HistoryItem>, usize>>, StoreError> {
     let Some((generations, total)) = select(tx, zone, filter, page, without_keys).await? else {
         return Ok(None);
     };
@@ -141,7 +141,7 @@ async fn load(
     filter: &ChangeFilter,
     generations: Vec<Generation>,
     large: Option<Generation>,
-) -> Result<Vec<ZoneChange>, StoreError> {
+) -> Result<Vec<HistoryItem>, StoreError> {
     let (Some(first), Some(last)) = (generations.iter().min().copied(), generations.iter().max().copied())
     else {
         return Ok(Vec::new());
@@ -164,7 +164,8 @@ async fn changed_soas(
         "j.generation, j.name, j.kind, j.before_ttl, j.before_records, j.after_ttl, j.after_records";
     let rows = tx.rows(format!("SELECT {columns}{}", entries.sql), entries.args).await?;
     let entries = rows.into_iter().map(journal::entry).collect::<Result<Vec<_>, _>>()?;
-    Ok(entries.iter().filter(|entry| !is_serial_only(entry)).map(|entry| entry.generation).collect())
+    let changed = entries.iter().filter(|entry| !is_serial_only(entry.before.as_ref(), entry.after.as_ref()));
+    Ok(changed.map(|entry| entry.generation).collect())
 }
 
 fn and_sets(query: &mut Query, dialect: Dialect, filter: &ChangeFilter) {
@@ -175,9 +176,9 @@ fn and_sets(query: &mut Query, dialect: Dialect, filter: &ChangeFilter) {
     );
 }
 
-fn published(change: ZoneChange, publishes: &[Publish]) -> ZoneChange {
+fn published(change: HistoryItem, publishes: &[Publish]) -> HistoryItem {
     let first = publishes.iter().find(|publish| publish.generation >= change.generation);
-    ZoneChange {
+    HistoryItem {
         serial: first.and_then(|publish| publish.serial),
         published_at: first.map(|publish| publish.at),
         ..change
@@ -191,10 +192,11 @@ async fn changes(
     filter: &ChangeFilter,
     generations: &[Generation],
     large: Option<Generation>,
-) -> Result<HashMap<Generation, ZoneChange>, StoreError> {
+) -> Result<HashMap<Generation, HistoryItem>, StoreError> {
     // The author comes from a change's first entry, regardless of the filter. Entries added by a publish come later.
     let mut authors = Query::new(
-        "SELECT j.generation, j.at, j.request_id, j.user_id, j.project_id FROM zone_journal j WHERE j.zone_id = ",
+        "SELECT j.generation, j.at, j.request_id, j.user_id, j.project_id, j.unserved FROM zone_journal j \
+         WHERE j.zone_id = ",
     );
     authors.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
     authors.push(
@@ -209,15 +211,20 @@ async fn changes(
             user: row.text_opt("user_id")?,
             project: row.text_opt("project_id")?.map(ProjectId::new),
         };
-        let at = row.time("at")?;
-        let change =
-            ZoneChange { generation, serial: None, published_at: None, at, author, sets: Vec::new() };
+        let change = HistoryItem {
+            generation,
+            serial: None,
+            published_at: None,
+            at: row.time("at")?,
+            author,
+            sets: Vec::new(),
+            zone_ttl: journal::unserved(&mut row)?.zone_ttl,
+            is_shortened: large == Some(generation),
+        };
         found.insert(generation, change);
     }
-    let mut entries = Query::new(
-        "SELECT j.generation, j.name, j.kind, j.before_ttl, j.before_records, j.after_ttl, j.after_records \
-         FROM zone_journal j WHERE j.zone_id = ",
-    );
+    let mut entries =
+        Query::new(&format!("SELECT {} FROM zone_journal j WHERE j.zone_id = ", journal::WHOLE));
     entries.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
     and_sets(&mut entries, tx.dialect(), filter);
     if let Some(change) = large.and_then(|generation| found.get_mut(&generation)) {
@@ -225,15 +232,17 @@ async fn changes(
         change.sets = shortened(tx, zone, filter, change.generation).await?;
     }
     entries.push(" ORDER BY j.generation, j.seq");
-    let mut group: Vec<JournalEntry> = Vec::new();
-    for row in tx.rows(entries.sql, entries.args).await? {
-        let entry = journal::entry(row)?;
-        if group.last().is_some_and(|last| last.generation != entry.generation) {
-            add_entries(&mut found, std::mem::take(&mut group));
+    for mut row in tx.rows(entries.sql, entries.args).await? {
+        if let Some(change) = found.get_mut(&row.generation("generation")?) {
+            change.sets.push(journal::set_change(row)?);
         }
-        group.push(entry);
     }
-    add_entries(&mut found, group);
+    for change in found.values_mut().filter(|change| !change.is_shortened) {
+        change.sets = fold(std::mem::take(&mut change.sets));
+        change.sets.retain(|set| {
+            set.kind != RecordType::Soa || !is_serial_only(set.before.as_ref(), set.after.as_ref())
+        });
+    }
     Ok(found)
 }
 
@@ -243,35 +252,22 @@ async fn shortened(
     zone: ZoneId,
     filter: &ChangeFilter,
     generation: Generation,
-) -> Result<Vec<ChangedSet>, StoreError> {
+) -> Result<Vec<SetChange>, StoreError> {
     let mut query = Query::new(&format!("SELECT {} FROM zone_journal j", journal::WITHOUT_RECORDS));
     query.push(" WHERE j.kind NOT IN ('SOA', 'TYPE0')");
     query.and_equal("j.zone_id", zone).and_equal("j.generation", generation);
     and_sets(&mut query, tx.dialect(), filter);
     query.push(" ORDER BY j.seq LIMIT ").bind(journal::SHORTENED_ENTRIES);
-    let set = |JournalEntry { name, kind, before, after, .. }| ChangedSet { name, kind, before, after };
-    tx.rows(query.sql, query.args).await?.into_iter().map(|row| journal::entry(row).map(set)).collect()
+    tx.rows(query.sql, query.args).await?.into_iter().map(journal::set_change).collect()
 }
 
-/// Folds the entries of one generation into its change.
-fn add_entries(found: &mut HashMap<Generation, ZoneChange>, entries: Vec<JournalEntry>) {
-    let Some(change) = entries.first().and_then(|entry| found.get_mut(&entry.generation)) else { return };
-    let sets = fold(entries).into_iter().filter(|entry| !is_serial_only(entry));
-    change.sets.extend(sets.map(|JournalEntry { name, kind, before, after, .. }| ChangedSet {
-        name,
-        kind,
-        before,
-        after,
-    }));
-}
-
-/// True for an SOA entry in which only the serial changed. The change reports the serial separately.
-fn is_serial_only(entry: &JournalEntry) -> bool {
-    let rest = |set: &Option<RrSet>| {
-        let words = set.as_ref()?.records.first()?.split_whitespace().enumerate();
+/// True if only the serial of an SOA record changed. The change reports the serial separately.
+fn is_serial_only(before: Option<&RrSet>, after: Option<&RrSet>) -> bool {
+    let rest = |set: Option<&RrSet>| {
+        let words = set?.records.first()?.split_whitespace().enumerate();
         Some(words.filter(|(at, _)| *at != 2).map(|(_, word)| word.to_owned()).collect::<Vec<_>>())
     };
-    entry.kind == RecordType::Soa && entry.before.is_some() && rest(&entry.before) == rest(&entry.after)
+    before.is_some() && rest(before) == rest(after)
 }
 
 fn serial_in(soa: Option<&RrSet>) -> Option<Serial> {

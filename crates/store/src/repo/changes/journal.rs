@@ -11,27 +11,31 @@ use ordain_domain::ids::ZoneId;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::delta::{JournalEntry, RrSet};
 use ordain_domain::zone::generation::Generation;
-use ordain_domain::zone::history::Author;
+use ordain_domain::zone::history::{Author, SetChange, TtlChange, Unserved};
 use ordain_domain::zone::ownership::FormerSet;
 
 use crate::driver::Tx;
 use crate::error::StoreError;
 use crate::journal_growth;
 use crate::repo::recordsets::RecordsetKey;
-use crate::repo::versions::GENERATION;
+use crate::repo::versions::{self, GENERATION};
 use crate::row::Row;
 use crate::sql::{Query, statement_chunks};
 use crate::value::{Value, args, json};
 
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
-     after_ttl, after_records, at, request_id, user_id, project_id, managed, former_set) VALUES";
+     after_ttl, after_records, at, request_id, user_id, project_id, managed, former_set, unserved) VALUES";
+
+/// The type of an entry that is about the zone itself. It has no records, so transfers skip it.
+pub const MARKER: RecordType = RecordType::Other(0);
 
 /// Whether an entry's recordset was managed. Entries of earlier releases do not say, but the service's have no author.
 pub(in crate::repo) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
 
 /// About the bytes that an entry takes in memory. Neither database reads a long text to find its length.
 pub(super) const ENTRY_BYTES: &str = "(200 + octet_length(name) + COALESCE(octet_length(before_records), 0) \
-                                      + COALESCE(octet_length(after_records), 0))";
+                                      + COALESCE(octet_length(after_records), 0) \
+                                      + COALESCE(octet_length(unserved), 0))";
 
 /// Keeps the statement of [`append_each`] short enough for the cache of prepared statements.
 const MAX_APPENDED_ROWS: usize = 32;
@@ -39,8 +43,12 @@ const MAX_APPENDED_ROWS: usize = 32;
 /// A page of the journal ends with the generation that reaches this many bytes.
 pub(super) const PAGE_BYTES: u64 = 8 << 20;
 
-/// The columns for [`entry`], with an empty list in place of each side's records.
-pub(super) const WITHOUT_RECORDS: &str = "generation, name, kind, before_ttl, after_ttl, \
+/// The columns for [`set_change`].
+pub(super) const WHOLE: &str =
+    "generation, name, kind, before_ttl, before_records, after_ttl, after_records, former_set, unserved";
+
+/// Like [`WHOLE`], with an empty list in place of each side's records.
+pub(super) const WITHOUT_RECORDS: &str = "generation, name, kind, before_ttl, after_ttl, former_set, unserved, \
     CASE WHEN before_records IS NOT NULL THEN '[]' END AS before_records, \
     CASE WHEN after_records IS NOT NULL THEN '[]' END AS after_records";
 
@@ -56,11 +64,12 @@ pub struct Line {
     pub author: Author,
 }
 
-/// What an entry says about its recordset besides the data.
+/// What an entry says besides the served data.
 #[derive(Debug)]
 pub struct Marks {
     pub managed: bool,
     pub former: Option<FormerSet>,
+    pub unserved: Unserved,
 }
 
 /// Appends entries with a deferred insert. The caller must have locked the zones. The entries of one generation must be
@@ -121,7 +130,7 @@ pub(in crate::repo) async fn append_each(
 ) -> Result<(), StoreError> {
     const ROW: &str = "($1, $2, \
         $3 + (SELECT COALESCE(MAX(j.seq) + 1, 0) FROM zone_journal j WHERE j.zone_id = $1 AND j.generation = $2), \
-        $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)";
+        $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
     for entries in statement_chunks(entries, MAX_APPENDED_ROWS) {
         let mut query = Query::new(INSERT);
         for (index, (zone, entry)) in entries.iter().enumerate() {
@@ -146,7 +155,10 @@ fn values(
     let texts = entry.before.iter().chain(&entry.after).flat_map(|set| &set.records);
     // As `ENTRY_BYTES` has it, apart from escapes. In JSON, a record has two quotes and a comma.
     let record_bytes: usize = texts.map(|text| text.len() + 3).sum();
-    journal_growth::add_entry(200 + entry.name.as_str().len() + record_bytes);
+    let unserved = marks.map(|marks| &marks.unserved).filter(|unserved| **unserved != Unserved::default());
+    let unserved = unserved.map(json).transpose()?;
+    let unserved_bytes = unserved.as_ref().map_or(0, String::len);
+    journal_growth::add_entry(200 + entry.name.as_str().len() + record_bytes + unserved_bytes);
     Ok(args![
         zone,
         entry.generation,
@@ -163,18 +175,8 @@ fn values(
         author.project.as_ref(),
         marks.map(|marks| marks.managed),
         marks.and_then(|marks| marks.former.as_ref()).map(json).transpose()?,
+        unserved,
     ])
-}
-
-/// Returns the time of the first change after generation `after`.
-pub async fn next_change(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    after: Generation,
-) -> Result<Option<Timestamp>, StoreError> {
-    let sql =
-        "SELECT at FROM zone_journal WHERE zone_id = $1 AND generation > $2 ORDER BY generation, seq LIMIT 1";
-    tx.row(sql, args![zone, after]).await?.map(|mut row| row.time("at")).transpose()
 }
 
 /// Returns up to `limit` entries with `after < generation <= upto`, oldest first.
@@ -190,40 +192,47 @@ pub async fn between(
     tx.rows(sql, args![zone, after, upto, limit]).await?.into_iter().map(entry).collect()
 }
 
-/// Like [`between`], without the entries of managed recordsets and of the SOA record.
-pub async fn unmanaged_between(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    after: Generation,
-    upto: Generation,
-    limit: u64,
-) -> Result<Vec<JournalEntry>, StoreError> {
-    let sql = format!(
-        "SELECT generation, name, kind, before_ttl, before_records, after_ttl, after_records FROM zone_journal \
-         WHERE zone_id = $1 AND generation > $2 AND generation <= $3 AND kind <> 'SOA' AND NOT {IS_MANAGED} \
-         ORDER BY generation, seq LIMIT $4"
-    );
-    tx.rows(sql, args![zone, after, upto, limit]).await?.into_iter().map(entry).collect()
+/// What users have changed in some generations, oldest first.
+#[derive(Debug, Default)]
+pub struct UserChanges {
+    /// Each with what the recordset was besides its data, if it was deleted.
+    pub sets: Vec<(SetChange, Option<FormerSet>)>,
+    /// The first change of the zone's TTL.
+    pub zone_ttl: Option<TtlChange>,
 }
 
-/// The users' recordsets that lost more than their data in `after < generation <= upto`, oldest first, each with
-/// that data.
-pub async fn former_sets(
+/// Reads `after < generation <= upto`, without the entries of managed recordsets and of the SOA record.
+pub async fn user_changes(
     tx: &mut dyn Tx,
     zone: ZoneId,
     after: Generation,
     upto: Generation,
-) -> Result<Vec<(RecordsetKey, RrSet, FormerSet)>, StoreError> {
-    let sql = "SELECT name, kind, before_ttl, before_records, former_set FROM zone_journal WHERE zone_id = $1 \
-               AND generation > $2 AND generation <= $3 AND former_set IS NOT NULL ORDER BY generation, seq";
-    let mut found = Vec::new();
-    for mut row in tx.rows(sql, args![zone, after, upto]).await? {
-        let key = RecordsetKey::of(&row.name("name")?, row.record_type("kind")?);
-        if let Some(data) = side(&mut row, "before_ttl", "before_records")? {
-            found.push((key, data, row.json("former_set")?));
+) -> Result<UserChanges, StoreError> {
+    let sql = format!(
+        "SELECT {WHOLE} FROM zone_journal WHERE zone_id = $1 AND generation > $2 AND generation <= $3 \
+         AND kind <> 'SOA' AND NOT {IS_MANAGED} ORDER BY generation, seq"
+    );
+    let mut found = UserChanges::default();
+    for row in tx.rows(sql, args![zone, after, upto]).await? {
+        let (entry, unserved, former) = parts(row)?;
+        found.zone_ttl = found.zone_ttl.or(unserved.zone_ttl);
+        if entry.kind != MARKER {
+            let description = former.as_ref().and_then(|set| set.description.clone());
+            found.sets.push((SetChange::of(entry, unserved, description), former));
         }
     }
     Ok(found)
+}
+
+/// Whether the journal has every change after `generation`. It is trimmed from its start.
+pub async fn reaches_back_to(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    generation: Generation,
+) -> Result<bool, StoreError> {
+    let next = (generation.number().saturating_add(1), 0);
+    let has_next = oldest(tx, zone).await?.is_some_and(|oldest| oldest <= next);
+    Ok(has_next || versions::reach_back_to(tx, zone, generation).await?)
 }
 
 /// The generation of a zone's oldest entry, and its position in that generation.
@@ -318,6 +327,23 @@ pub(in crate::repo) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
         before: side(&mut row, "before_ttl", "before_records")?,
         after: side(&mut row, "after_ttl", "after_records")?,
     })
+}
+
+/// Reads the columns [`WHOLE`].
+pub(super) fn set_change(row: Row) -> Result<SetChange, StoreError> {
+    let (entry, unserved, former) = parts(row)?;
+    Ok(SetChange::of(entry, unserved, former.and_then(|set| set.description)))
+}
+
+/// Reads the column `unserved`.
+pub(super) fn unserved(row: &mut Row) -> Result<Unserved, StoreError> {
+    if row.is_null("unserved")? { Ok(Unserved::default()) } else { row.json("unserved") }
+}
+
+fn parts(mut row: Row) -> Result<(JournalEntry, Unserved, Option<FormerSet>), StoreError> {
+    let former = if row.is_null("former_set")? { None } else { Some(row.json("former_set")?) };
+    let unserved = unserved(&mut row)?;
+    Ok((entry(row)?, unserved, former))
 }
 
 fn side(row: &mut Row, ttl: &str, records: &str) -> Result<Option<RrSet>, StoreError> {

@@ -238,6 +238,11 @@ pub async fn update(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<
     Ok(())
 }
 
+/// Saves only the default TTL of a locked zone, whose caller then calls [`advance`].
+pub async fn save_ttl(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+    tx.defer("UPDATE zones SET ttl = $2 WHERE id = $1", args![zone.id, zone.ttl]).await
+}
+
 /// A cheaper, deferred [`update`] that saves only progress and counters. The zone must be locked, and its other fields
 /// and published state must be unchanged. Fails with [`StoreError::Retry`] if the row changed since it was read.
 pub async fn advance(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {

@@ -1,6 +1,6 @@
 //! The messages for the change sets that plans make: from a zone file, and to undo a change.
 
-use ordain_domain::zone::changeset::Applied;
+use ordain_domain::zone::changeset::{Applied, Reverted};
 use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +12,7 @@ use crate::transport::{LaneKey, Message as _};
 rpcs! { @visibility pub(crate), Central;
     "apply_file_changes" ApplyFileChanges => Applied, once, key_with = lane, together;
     "apply_undo" ApplyUndo => Applied, once, key_with = lane_of_undo, together;
+    "undo_change" UndoChange => Reverted, once, key_with = lane_of_change, together;
 }
 
 /// Like [`ApplyChangeset`], but accepts the names and the data that an import does.
@@ -22,7 +23,16 @@ fn lane(message: &ApplyFileChanges) -> Option<LaneKey> {
     message.0.key()
 }
 
-/// Like [`ApplyChangeset`], but the recordsets that a change has deleted return with their id, project and description.
+/// Like [`ApplyChangeset`], but the recordsets that a change has deleted return with their id, project and description,
+/// and so does the zone's TTL.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct UndoChange(pub(crate) ApplyUndo);
+
+fn lane_of_change(message: &UndoChange) -> Option<LaneKey> {
+    message.0.key()
+}
+
+/// The content of an [`UndoChange`]. The API of 0.7.0 sends it by itself during an upgrade.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ApplyUndo {
     pub(crate) changeset: ApplyChangeset,

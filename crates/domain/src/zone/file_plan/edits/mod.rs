@@ -68,7 +68,7 @@ pub fn replace<'a>(
 
 impl Content {
     const fn of(ttl: Option<Ttl>, records: Vec<String>) -> Self {
-        Self { ttl, records, lines: Vec::new(), description: None }
+        Self { ttl, records, lines: Vec::new(), description: None, restored_description: None }
     }
 }
 

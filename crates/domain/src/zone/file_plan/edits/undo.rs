@@ -13,7 +13,7 @@ use crate::zone::activity::Change;
 use crate::zone::check::Remark;
 use crate::zone::delta::RrSet;
 use crate::zone::edit_id::EditId;
-use crate::zone::history::{Author, ChangedSet};
+use crate::zone::history::{Author, DescriptionChange, SetChange, TtlChange};
 use crate::zone::ownership::{Editor, Manager, Operation, Verdict};
 use crate::zone::recordset::Recordset;
 
@@ -39,10 +39,10 @@ impl Undo {
         }
         let mut plan = reverse(current, &self.change)?;
         let author = &self.change.author;
-        if plan.total() > 0 && author.user != self.caller {
+        if plan.changes_anything() && author.user != self.caller {
             plan.warnings.add(None, format!("this undoes a change by another author, {}", name_of(author)));
         }
-        if plan.total() > 0 && author.edit().is_some_and(EditId::is_undo) {
+        if plan.changes_anything() && author.edit().is_some_and(EditId::is_undo) {
             plan.warnings.add(None, "this undoes an undo, and so makes the earlier change again");
         }
         Ok(plan)
@@ -51,7 +51,7 @@ impl Undo {
     /// A repeated undo changes nothing even if the edit's records are back, because they were restored on purpose.
     fn why_not_repeated(&self, current: &Current, undone_by: &str) -> String {
         let is_back =
-            reverse(current, &self.change).map_or(self.redone_in.is_some(), |plan| plan.total() > 0);
+            reverse(current, &self.change).map_or(self.redone_in.is_some(), |plan| plan.changes_anything());
         if !is_back {
             return format!("this edit was undone already, by {undone_by}");
         }
@@ -73,15 +73,21 @@ fn reverse<'a>(current: &'a Current, change: &Change) -> Result<Plan<'a>, Findin
         return Err(refusal("it changed no records that users manage"));
     }
     let sets: HashMap<_, _> = current.sets.iter().map(|set| ((set.name.key(), set.kind), set)).collect();
-    let stored = |changed: &ChangedSet| sets.get(&(changed.name.key(), changed.kind)).copied();
-    let of_users = |changed: &ChangedSet| stored(changed).filter(|set| is_users(set, &current.zone));
-    if change.sets.iter().all(|changed| is_in_state(of_users(changed), changed, changed.before.as_ref())) {
-        return Ok(Plan { unchanged: change.sets.len(), ..Plan::default() });
+    let stored = |changed: &SetChange| sets.get(&(changed.name.key(), changed.kind)).copied();
+    let of_users = |changed: &SetChange| stored(changed).filter(|set| is_users(set, &current.zone));
+    let zone_ttl = change.zone_ttl.filter(|ttl| ttl.old != current.zone.ttl);
+    let changes = change.sets_of_users();
+    if zone_ttl.is_none() && changes.iter().all(|changed| is_as_before(of_users(changed), changed)) {
+        return Ok(Plan { unchanged: changes.len(), ..Plan::default() });
+    }
+    if zone_ttl.is_some_and(|ttl| ttl.new != current.zone.ttl) {
+        return Err(refusal("the zone's TTL has changed since; undo the later change first"));
     }
     let owner = Editor::for_project(None, &current.zone);
-    let mut plan = Plan { undoes: Some(number), ..Plan::default() };
-    for changed in &change.sets {
-        let ChangedSet { name, kind, before, after } = changed;
+    let zone_ttl = zone_ttl.and_then(|ttl| TtlChange::between(ttl.new, ttl.old));
+    let mut plan = Plan { undoes: Some(number), zone_ttl, ..Plan::default() };
+    for changed in changes {
+        let SetChange { name, kind, before, description, .. } = changed;
         // The addresses of an alias go with the ALIAS, which the same undo deletes.
         if let Some(set) =
             stored(changed).filter(|set| matches!(Manager::of(set), Manager::Pool | Manager::Other))
@@ -90,12 +96,15 @@ fn reverse<'a>(current: &'a Current, change: &Change) -> Result<Plan<'a>, Findin
             return Err(refusal(&format!("the service manages {name} {kind} now: {}", why.explanation())));
         }
         let old = of_users(changed);
-        if !is_in_state(old, changed, after.as_ref()) {
+        if !is_as_left(old, changed) {
             return Err(refusal(&format!(
                 "{name} {kind} has changed since; undo the later change first, or edit the records by hand"
             )));
         }
-        let mut new = before.clone().map(|set| Content::of(set.ttl, set.records));
+        let restored_description =
+            description.clone().map(|text| DescriptionChange { old: text.new, new: text.old });
+        let mut new =
+            before.clone().map(|set| Content { restored_description, ..Content::of(set.ttl, set.records) });
         if let Some(old) = old {
             for text in split_off_later(old, changed).1 {
                 new.get_or_insert_with(|| Content::of(old.ttl, Vec::new())).records.push(text);
@@ -124,8 +133,23 @@ fn may_replace_managed(current: &Current, set: &Recordset) -> bool {
     }
 }
 
-/// For the journal, a recordset without records does not exist.
-fn is_in_state(set: Option<&Recordset>, changed: &ChangedSet, state: Option<&RrSet>) -> bool {
+fn is_as_before(set: Option<&Recordset>, changed: &SetChange) -> bool {
+    // The recordset that the change created is still there, even if it has lost its records since.
+    let is_left_over = changed.before.is_none() && set.is_some_and(|set| set.records.is_empty());
+    let described = set.zip(changed.description.as_ref()).filter(|_| changed.before.is_some());
+    !is_left_over
+        && is_in_state(set, changed, changed.before.as_ref())
+        && described.is_none_or(|(set, text)| set.description == text.old)
+}
+
+fn is_as_left(set: Option<&Recordset>, changed: &SetChange) -> bool {
+    let described = set.zip(changed.description.as_ref());
+    is_in_state(set, changed, changed.after.as_ref())
+        && described.is_none_or(|(set, text)| set.description == text.new)
+}
+
+/// A recordset without records counts as a missing one, because entries of 0.7.0 do not tell the two apart.
+fn is_in_state(set: Option<&Recordset>, changed: &SetChange, state: Option<&RrSet>) -> bool {
     let Some(set) = set else { return state.is_none() };
     let (records, _) = split_off_later(set, changed);
     state.map_or(records.is_empty(), |state| {
@@ -135,7 +159,7 @@ fn is_in_state(set: Option<&Recordset>, changed: &ChangedSet, state: Option<&RrS
 
 /// Returns the records that concern a change, and the verification strings that were added at the apex since. A value
 /// with a `v=` tag is none of those, because it may be a later version of one that the change wrote.
-fn split_off_later(set: &Recordset, changed: &ChangedSet) -> (Vec<String>, Vec<String>) {
+fn split_off_later(set: &Recordset, changed: &SetChange) -> (Vec<String>, Vec<String>) {
     if set.kind != RecordType::Txt || set.name != set.zone_name {
         return (set.records.clone(), Vec::new());
     }
