@@ -180,7 +180,7 @@ fn correct_edits_have_no_warning() {
         &["merge autodiscover CNAME auto.example.net.\n_sip._tls SRV 100 1 443 sip.example.net."],
         &["merge app A 192.0.2.50\napp HTTPS 1 . ipv4hint=192.0.2.50"],
         &["merge mail A 192.0.2.50"],
-        &[r#"@ TXT "v=spf1 a mx ~all""#, "merge @ A 203.0.113.1"],
+        &[r#"@ TXT "v=spf1 a mx include:_spf.ZONE ~all""#, "merge @ A 203.0.113.1"],
     ];
     let wire = &Wire::Typed;
     wire.run(async {
@@ -216,6 +216,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
         (None, "merge lab NS ns.example.com.", &[("db.lab.ZONE. A", "below_delegation")]),
         (None, "merge _domainkey NS ns.example.com.", &[("mail._domainkey.ZONE. TXT", "below_delegation")]),
         (None, "merge @ A 203.0.113.1", &[("ZONE. TXT", "moves_mail")]),
+        (None, "@ A 203.0.113.1 | 203.0.113.2", &[("ZONE. TXT", "moves_mail")]),
         (None, "merge app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (None, "app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (MTA_STS, "merge @ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
@@ -372,11 +373,10 @@ fn single_calls_have_warnings_and_notes_in_headers(wire: &Wire) {
         assert!(moved.header("x-ordain-note").is_some() && moved.header("x-ordain-warning").is_none());
         let key = api.delete(&path_of("TXT", "mail._domainkey.ZONE.").await).await.is(202);
         assert!(key.header("x-ordain-warning").unwrap().starts_with("mail._domainkey.o0.example. CNAME"));
-        // The deletion of a host is followed only within its zone.
         let mail = api.delete(&path_of("A", "mail.ZONE.").await).await.is(202);
         assert!(mail.header("x-ordain-warning").unwrap().starts_with("z0.example. MX"));
         let relay = api.delete(&path_of("A", "relay.ZONE.").await).await.is(202);
-        assert!(relay.header("x-ordain-warning").is_none());
+        assert!(relay.header("x-ordain-warning").unwrap().starts_with("o0.example. MX"));
 
         let change = json!({"changes": [item("z0.example", "app AAAA 2001:db8::50")]});
         let done = api.post("/changesets", change).await.is(202);

@@ -13,7 +13,7 @@ use super::row::Row;
 use super::sql::Query;
 use super::value::{Value, args};
 
-const DERIVED_TABLES: [&str; 2] = ["list_counts", "record_keys"];
+const DERIVED_TABLES: [&str; 3] = ["list_counts", "record_keys", "record_targets"];
 const ROWS_PER_PAGE: usize = 4096;
 /// For tables with a BLOB column, whose values have up to 1 MiB.
 const LARGE_ROWS_PER_PAGE: usize = 16;

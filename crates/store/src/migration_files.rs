@@ -65,6 +65,7 @@ const ALL: &[Files] = files![
     "V0040__ledger",
     "V0041__saved_versions",
     "V0042__unserved_changes",
+    "V0043__record_targets",
 ];
 
 /// The latest schema version in this build.

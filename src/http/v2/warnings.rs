@@ -3,7 +3,7 @@
 //!
 //! After a write, the API asks central for the warnings in a second call, unless the recordset can be judged by itself.
 //!
-//! Invariant: a write that was made is never reported as failed because of its check.
+//! Invariant: a write that was made is never reported as failed because of its check. It gets a warning instead.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use actix_web::{HttpResponse, HttpResponseBuilder};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::zone::changeset::{Applied, Effect, ItemOutcome};
-use ordain_domain::zone::check::changes::{Call, Changed, Edit, MAX_CHANGES};
-use ordain_domain::zone::check::{self, Site, Warning};
+use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES};
+use ordain_domain::zone::check::{self, Code, Site, Warning, losses};
 use ordain_domain::zone::recordset::Recordset;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedChange};
+use crate::actors::central::api::warnings::{Call, CheckWrite, CheckZone, CheckedChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;
@@ -31,8 +31,10 @@ const MAX_HEADERS: usize = 5;
 /// The total size of the warning headers in one response. By default, nginx refuses a response whose headers have more
 /// than 4 KiB.
 const MAX_HEADER_BYTES: usize = 2048;
-/// How long the response to a write waits for its warnings.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the response to a single call waits for its warnings.
+const SINGLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long that to a change set does.
+const CHANGESET_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/warnings", method_not_allowed).get(list, || {
@@ -105,7 +107,8 @@ pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> [Vec<WarningView
         },
         after: Changed::of(recordset, *effect == Effect::Deleted),
     };
-    let effects = applied.effects.iter().take(MAX_CHANGES.min(applied.complete_results()));
+    let checked = MAX_CHANGES.min(applied.complete_results());
+    let effects = applied.effects.iter().take(checked);
     let update = applied.effects.iter().find(|one| one.effect == Effect::Updated && !applied.dry_run);
     let write = CheckWrite {
         zone_id: applied.zone.id,
@@ -113,7 +116,14 @@ pub(super) async fn of_applied(ctx: &Ctx, applied: &Applied) -> [Vec<WarningView
         changes: effects.map(change).collect(),
         written_in: update.map(|one| one.recordset.generation),
     };
-    let (notes, warnings): (Vec<_>, Vec<_>) = ask(ctx, write).await.into_iter().partition(Warning::is_note);
+    let apex = &applied.zone.name;
+    let found = ask(ctx, apex, write, CHANGESET_TIMEOUT).await;
+    let (notes, mut warnings): (Vec<_>, Vec<_>) = found.into_iter().partition(Warning::is_note);
+    if checked < applied.effects.len() {
+        warnings.retain(|warning| warning.code != Code::CheckIncomplete.as_str());
+        warnings
+            .push(Warning::incomplete(apex, format_args!("it covers only the first {checked} recordsets")));
+    }
     [warnings, notes].map(|list| list.into_iter().map(WarningView::from).collect())
 }
 
@@ -131,27 +141,51 @@ pub(super) async fn add_headers(
     let edit = Edit::new(before, after.parse());
     let warnings = if edit.needs_zone(&set.zone_name) {
         let changes = vec![CheckedChange { before: Some(before.to_vec()), after }];
-        ask(ctx, CheckWrite { zone_id: set.zone_id, call: Call::Single, changes, written_in: None }).await
+        let write = CheckWrite { zone_id: set.zone_id, call: Call::Single, changes, written_in: None };
+        ask(ctx, &set.zone_name, write, SINGLE_TIMEOUT).await
     } else {
-        check::by_itself(&Site::new(set.zone_name.clone(), None), &edit.after)
+        let mut found = check::by_itself(&Site::new(set.zone_name.clone(), None), &edit.after);
+        found.extend(losses::of(std::slice::from_ref(&edit)));
+        found.sort_by_key(Warning::is_note);
+        found
     };
-    let mut room = MAX_HEADER_BYTES;
-    for warning in warnings.iter().take(MAX_HEADERS) {
-        let text = warning.to_string();
-        let Some(left) = room.checked_sub(text.len()) else { continue };
-        // A value that a header cannot have would make the response an error.
-        if text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
-            response.append_header((if warning.is_note() { NOTE_HEADER } else { WARNING_HEADER }, text));
-            room = left;
-        }
+    if warnings.is_empty() {
+        return;
+    }
+    let omission = Warning::incomplete(&set.zone_name, "the headers have no room for all warnings");
+    let mut listed = fitting(&warnings, MAX_HEADERS, MAX_HEADER_BYTES);
+    let count = |all: &[&Warning]| all.iter().filter(|warning| !warning.is_note()).count();
+    if count(&listed) < count(&Vec::from_iter(&warnings)) {
+        listed =
+            fitting(&warnings, MAX_HEADERS - 1, MAX_HEADER_BYTES.saturating_sub(omission.to_string().len()));
+        listed.push(&omission);
+    }
+    for warning in listed {
+        response.append_header((
+            if warning.is_note() { NOTE_HEADER } else { WARNING_HEADER },
+            warning.to_string(),
+        ));
     }
 }
 
-async fn ask(ctx: &Ctx, write: CheckWrite) -> Vec<Warning> {
-    let cx = ctx.cx.within(CHECK_TIMEOUT);
-    let reply = ctx.api.central.call(&cx, write).await;
-    reply
-        .inspect_err(|fault| tracing::debug!(%fault, "failed to check a write for mistakes"))
-        .unwrap_or_default()
-        .into_inner()
+/// Those of the first `count` warnings that fit into headers of `room` bytes.
+fn fitting(warnings: &[Warning], count: usize, mut room: usize) -> Vec<&Warning> {
+    let fits = |warning: &&Warning| {
+        let text = warning.to_string();
+        // A value that a header cannot have would make the response an error.
+        let fits = text.len() <= room && text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
+        room -= if fits { text.len() } else { 0 };
+        fits
+    };
+    warnings.iter().take(count).filter(fits).collect()
+}
+
+async fn ask(ctx: &Ctx, apex: &Name, write: CheckWrite, timeout: Duration) -> Vec<Warning> {
+    match ctx.api.central.call(&ctx.cx.within(timeout), write).await {
+        Ok(found) => found.into_inner(),
+        Err(fault) => {
+            tracing::debug!(%fault, "failed to check a write for mistakes");
+            vec![Warning::incomplete(apex, "it failed or took too long")]
+        }
+    }
 }

@@ -22,7 +22,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-/// The records of the project's other zones that depend on names in a zone. The search is bounded, so it can miss some.
+/// The records of the project's other zones that depend on names in a zone.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "ZoneDependents")]
 struct DependentsView {
@@ -30,6 +30,9 @@ struct DependentsView {
     dependents: Vec<DependentView>,
     /// The number that were found.
     total: usize,
+    /// True if the search has met a bound, so that there may be more. Otherwise missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<bool>,
 }
 
 /// A record that depends on a name in another zone.
@@ -52,5 +55,6 @@ impl From<DependentRecord> for DependentView {
 async fn list(ctx: Ctx, path: ZonePath) -> HandlerResult {
     let found = ctx.search(FindZoneDependents { zone_id: path.zone_id }).await?.into_inner();
     let dependents = found.records.into_iter().map(DependentView::from).collect();
-    Ok(json(&mut HttpResponse::Ok(), &DependentsView { dependents, total: found.total }))
+    let incomplete = found.is_incomplete.then_some(true);
+    Ok(json(&mut HttpResponse::Ok(), &DependentsView { dependents, total: found.total, incomplete }))
 }

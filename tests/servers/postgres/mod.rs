@@ -6,6 +6,7 @@ mod backups;
 mod central_batching;
 mod central_races;
 mod dnssec;
+mod edits;
 mod engine;
 mod failover;
 mod hosts;

@@ -25,15 +25,25 @@ use crate::transport::Cx;
 /// Recordsets that are parsed or checked before other tasks get the thread, which also answers DNS queries.
 pub(super) const SETS_PER_YIELD: usize = 8;
 /// A larger zone is not searched for the recordsets below a cut, because no index finds them.
-pub(super) const MAX_SCANNED_SETS: u64 = 5000;
-/// The recordsets below new delegations, or below a child zone, that are checked.
-const MAX_HIDDEN: usize = 20;
+pub(super) const MAX_SCANNED_SETS: u64 = 100_000;
+/// The recordsets below new delegations that are checked.
+const MAX_HIDDEN: usize = 2000;
+
+/// Why a check is incomplete. Only the first cause is reported.
+pub(super) type Gap = Option<&'static str>;
 
 /// The changes of a write, each with its earlier records.
-pub(super) async fn edits(tx: &mut dyn Tx, write: &CheckWrite) -> Result<Vec<Edit>, StoreError> {
+pub(super) async fn edits(
+    tx: &mut dyn Tx,
+    write: &CheckWrite,
+    gap: &mut Gap,
+) -> Result<Vec<Edit>, StoreError> {
     let mut parsed = Vec::new();
     let mut unknown = Vec::new();
-    for change in write.changes.iter().take(MAX_CHANGES) {
+    for (count, change) in (1_usize..).zip(write.changes.iter().take(MAX_CHANGES)) {
+        if count.is_multiple_of(SETS_PER_YIELD) {
+            tokio::task::yield_now().await;
+        }
         let after = change.after.parse();
         if change.before.is_none() {
             unknown.push(after.name.clone());
@@ -43,9 +53,14 @@ pub(super) async fn edits(tx: &mut dyn Tx, write: &CheckWrite) -> Result<Vec<Edi
     let earlier = dependents::earlier(tx, write.zone_id, write.written_in, &unknown).await?;
     let mut edits = Vec::new();
     for (before, after) in parsed {
-        edits.push(match before.or_else(|| earlier.get(&(after.name.clone(), after.kind))) {
-            Some(before) => Edit::new(before, after),
-            None => Edit::unchanged(after),
+        edits.push(match (before, earlier.get(&(after.name.clone(), after.kind))) {
+            (Some(before), _) | (None, Some(Some(before))) => Edit::new(before, after),
+            (None, stored) => {
+                if stored.is_some() {
+                    gap.get_or_insert("the replaced records are too large");
+                }
+                Edit::unchanged(after)
+            }
         });
     }
     Ok(edits)
@@ -58,6 +73,7 @@ pub(super) async fn find(
     zone: &Zone,
     edits: &[Edit],
     reach: &Reach,
+    gap: &mut Gap,
 ) -> Result<Vec<(Set, Place)>, StoreError> {
     let mut known = HashSet::new();
     let mut found = Vec::new();
@@ -69,65 +85,65 @@ pub(super) async fn find(
         }
     }
     if zone.recordset_count <= MAX_SCANNED_SETS {
-        for set in below(tx, zone.id, &reach.cuts).await? {
-            if known.insert((set.name.clone(), set.kind)) {
-                found.push((set, Place::SameZone));
-            }
+        let hidden = below(tx, zone.id, &reach.cuts, MAX_HIDDEN).await?;
+        if hidden.len() == MAX_HIDDEN {
+            gap.get_or_insert("the new delegations have too many records below them");
         }
+        let hidden = hidden.into_iter().flatten().filter(|set| known.insert((set.name.clone(), set.kind)));
+        found.extend(hidden.map(|set| (set, Place::SameZone)));
+    } else if !reach.cuts.is_empty() {
+        gap.get_or_insert("the zone is too large to look for records below a new delegation");
     }
-    let mut candidates = dependents::in_zone(tx, zone.id, reach).await?;
-    candidates.retain(|(stored, _)| known.insert((stored.name.clone(), stored.kind)));
-    let own = concerned(candidates, reach).await;
-    found.extend(own.into_iter().map(|set| (set, Place::SameZone)));
-    let others = in_other_zones(tx, cx, zone, reach).await?;
-    found.extend(others.into_iter().map(|set| (set, Place::OtherZone)));
+    let mut others = search(tx, cx, zone, reach, gap).await?;
+    others.retain(|(set, place)| *place == Place::OtherZone || known.insert((set.name.clone(), set.kind)));
+    others.sort_by_key(|(_, place)| *place == Place::OtherZone);
+    found.extend(others);
     Ok(found)
 }
 
-/// The recordsets of the project's other zones that are within `reach`.
-pub(super) async fn in_other_zones(
+/// The stored recordsets of the zone, and of the project's other zones, that depend on a name within `reach`.
+pub(super) async fn search(
     tx: &mut dyn Tx,
     cx: &Cx,
     zone: &Zone,
     reach: &Reach,
-) -> Result<Vec<Set>, StoreError> {
+    gap: &mut Gap,
+) -> Result<Vec<(Set, Place)>, StoreError> {
     // The guest of a share must not learn of the owner's other zones, nor a token of those outside its rules.
-    if !reach.crosses_zones || !has_direct_access(cx, zone.project_id.as_ref()) {
-        return Ok(Vec::new());
+    let crosses_zones = reach.crosses_zones && has_direct_access(cx, zone.project_id.as_ref());
+    let candidates = dependents::search(tx, zone, reach, crosses_zones).await?;
+    if candidates.is_incomplete {
+        gap.get_or_insert("too many records depend on the change");
     }
-    let mut zones = dependents::other_zones(tx, zone).await?;
-    zones.retain(|(id, _)| cx.caller.rules_allow_reading(*id));
-    let candidates = dependents::in_other_zones(tx, zones, &zone.name, reach).await?;
-    Ok(concerned(candidates, reach).await)
-}
-
-/// Parses `candidates`, and keeps those that are within `reach`.
-async fn concerned(candidates: Vec<Candidate>, reach: &Reach) -> Vec<Set> {
     let mut found = Vec::new();
-    for (count, (stored, description)) in (1_usize..).zip(candidates) {
+    for (count, Candidate { zone_id, set, description }) in (1_usize..).zip(candidates.found) {
         if count.is_multiple_of(SETS_PER_YIELD) {
             tokio::task::yield_now().await;
         }
-        let set = Set { description, ..Set::read(stored.name, stored.kind, &stored.records) };
-        if reach.concerns(&set) {
-            found.push(set);
+        let set = Set { description, ..Set::read(set.name, set.kind, &set.records) };
+        if cx.caller.rules_allow_reading(zone_id) && reach.concerns(&set) {
+            found.push((set, if zone_id == zone.id { Place::SameZone } else { Place::OtherZone }));
         }
     }
-    found
+    Ok(found)
 }
 
-/// The first of the users' recordsets at and below `cuts`, apart from the delegations themselves.
-pub(super) async fn below(tx: &mut dyn Tx, zone: ZoneId, cuts: &[Name]) -> Result<Vec<Set>, StoreError> {
+/// The first recordsets at and below `cuts`, apart from the delegations themselves. A managed one is `None`.
+pub(super) async fn below(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    cuts: &HashSet<Name>,
+    limit: usize,
+) -> Result<Vec<Option<Set>>, StoreError> {
     let select = |set: &Served| {
-        let hides = |cut: &Name| set.name.is_within(cut) && !is_delegation(&set.name, set.kind, cut);
-        cuts.iter().any(hides).then(|| set.clone())
+        let hides = |cut: &Name| cuts.contains(cut) && !is_delegation(&set.name, set.kind, cut);
+        (hides(&set.name) || set.name.ancestors().any(|above| hides(&above))).then(|| set.clone())
     };
     let names = Vec::from_iter(cuts);
-    let hidden = occlusion::find_within(tx, zone, &names, MAX_HIDDEN, select).await?;
     let mut sets = Vec::new();
-    for Served { name, kind, .. } in hidden {
+    for Served { name, kind, .. } in occlusion::find_within(tx, zone, &names, limit, select).await? {
         let stored = recordsets::by_name_type(tx, zone, &name, kind).await?;
-        sets.extend(stored.filter(|set| !set.managed).map(|set| Changed::of(&set, false).parse()));
+        sets.push(stored.filter(|set| !set.managed).map(|set| Changed::of(&set, false).parse()));
     }
     Ok(sets)
 }

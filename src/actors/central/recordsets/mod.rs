@@ -5,6 +5,7 @@ pub(crate) mod batch;
 pub(crate) mod changeset;
 mod dependents;
 pub(crate) mod dynamic_update;
+mod excerpts;
 pub(crate) mod floating_ips;
 pub(crate) mod handlers;
 pub(crate) mod history;

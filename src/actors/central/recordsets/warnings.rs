@@ -8,21 +8,20 @@ use std::collections::HashSet;
 
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::policy::Target;
-use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
-use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::ns_addresses;
 use ordain_domain::zone::alias::ADDRESS_TYPES;
-use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
+use ordain_domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
 use ordain_domain::zone::check::dependents::Place;
-use ordain_domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, neighbours};
+use ordain_domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, losses, neighbours};
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::{Zone, ZoneKind, edit};
 use ordain_store::repo::recordsets::{self, RecordsetKey, checked};
 use ordain_store::repo::{Effort, ListError, aliases, pools, zones};
 use ordain_store::{StoreError, Tx};
 
-use super::dependents::{self, MAX_SCANNED_SETS, SETS_PER_YIELD};
+use super::dependents::{self, Gap, MAX_SCANNED_SETS, SETS_PER_YIELD};
+use super::excerpts::{self, Extent, MAX_ROUNDS, load, load_missing};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedPage};
 use crate::actors::central::policy::authorize::has_direct_access;
@@ -32,13 +31,8 @@ use crate::transport::{Cx, Fault, Handle, Open};
 const PAGE_SIZE: u16 = 1000;
 /// A page ends with the recordset that reaches this number of warnings.
 const PAGE_WARNINGS: usize = 200;
-/// Statements that load names. A chain of CNAME records needs one or two for each link.
-const MAX_ROUNDS: usize = 20;
-/// Lookups of names in one round, which holds a thread of the runtime. An ordinary recordset needs fewer than ten.
-const MAX_ROUND_LOOKUPS: usize = 10_000;
-/// After this many lookups, a request checks only the recordsets before the first one that is unfinished. If there are
-/// none, it checks that one alone.
-const MAX_LOOKUPS: usize = 50_000;
+/// The recordsets below a child zone that are checked.
+const MAX_HIDDEN_BY_CHILD: usize = 20;
 
 impl Handle<CheckZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<Open<CheckedPage>, Fault> {
@@ -74,10 +68,10 @@ impl CentralService {
         // A caller who may not list recordsets gets only the warnings about its own changes by themselves. The others
         // would reveal the zone's other recordsets.
         if !self.is_allowed(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))? {
-            let site = Site::new(zone.name, Some(zone.ttl));
+            let site = Site::new(zone.name.clone(), Some(zone.ttl));
             let changes = write.changes.iter().take(MAX_CHANGES);
             let warnings = changes.flat_map(|change| check::by_itself(&site, &change.after.parse()));
-            return Ok(warnings.take(MAX_WARNINGS).collect());
+            return Ok(listed(&zone, warnings.take(MAX_WARNINGS + 1).collect(), None));
         }
         let found = self.store.read(|tx| Box::pin(of_write(tx, cx, &zone, write))).await;
         Ok(found?)
@@ -101,7 +95,9 @@ async fn page(
     let alias_errors = aliases::errors(tx, &stored).await?;
     let sets = parse_all(&stored).await;
     let site = site(tx, cx, zone, &sets).await?;
-    let (mut warnings, found) = (Vec::new(), in_zone(tx, zone, &site, &sets, &mut Excerpt::default()).await?);
+    let mut gap = None;
+    let found = in_zone(tx, zone, &site, &sets, Extent::OneBatch, &mut Excerpt::default(), &mut gap).await?;
+    let mut warnings = Vec::from_iter(gap.map(|cause| Warning::incomplete(&zone.name, cause)));
     let checked = found.len();
     for (count, (set, related)) in (1_usize..).zip(sets.iter().zip(found)) {
         warnings.extend(check::by_itself(&site, set).into_iter().chain(related));
@@ -131,7 +127,8 @@ async fn of_write(
     zone: &Zone,
     write: &CheckWrite,
 ) -> Result<Vec<Warning>, StoreError> {
-    let edits = dependents::edits(tx, write).await?;
+    let mut gap = None;
+    let edits = dependents::edits(tx, write, &mut gap).await?;
     let changes: Vec<Set> = edits.iter().map(|edit| edit.after.clone()).collect();
     let site = site(tx, cx, zone, &changes).await?;
     let mut excerpt = Excerpt::default();
@@ -140,26 +137,43 @@ async fn of_write(
             excerpt.change(edit);
         }
     }
-    let mut related = in_zone(tx, zone, &site, &changes, &mut excerpt).await?.into_iter();
-    let mut found = Vec::new();
-    for set in &changes {
-        found.extend(check::by_itself(&site, set).into_iter().chain(related.next().unwrap_or_default()));
-        found.truncate(MAX_WARNINGS);
+    let related = in_zone(tx, zone, &site, &changes, Extent::All(cx), &mut excerpt, &mut gap).await?;
+    let mut is_late = related.len() < changes.len();
+    let mut related = related.into_iter();
+    let mut found = losses::of(&edits);
+    let mut own = Vec::new();
+    for (count, set) in (1_usize..).zip(&changes) {
+        own.extend(check::by_itself(&site, set).into_iter().chain(related.next().unwrap_or_default()));
+        own.truncate(MAX_WARNINGS + 1);
+        if count.is_multiple_of(SETS_PER_YIELD) {
+            tokio::task::yield_now().await;
+        }
     }
-    found.extend(edits.iter().flat_map(Edit::replaced_policy));
-    let reach = Reach::of(&zone.name, &edits, write.call);
+    found.splice(..0, own);
+    let reach = Reach::of(&zone.name, &edits);
     if !reach.is_empty() {
-        let sets = dependents::find(tx, cx, zone, &edits, &reach).await?;
+        let sets = dependents::find(tx, cx, zone, &edits, &reach, &mut gap).await?;
         let compare = |(set, place): &(Set, Place), excerpt: &Excerpt| {
             check::dependents::check(&site, set, *place, excerpt)
         };
-        let remarks = with_names(tx, zone.id, &sets, &mut excerpt, compare).await?;
-        found.extend(remarks.into_iter().flatten());
+        let remarks = excerpts::judge(tx, zone.id, &sets, Extent::All(cx), &mut excerpt, compare).await?;
+        is_late |= remarks.len() < sets.len();
+        for ((set, _), remarks) in sets.iter().zip(remarks) {
+            found.extend(remarks.unwrap_or_else(|| vec![set.unchecked()]));
+        }
     }
+    Ok(listed(zone, found, gap.or_else(|| is_late.then_some("it took too long"))))
+}
+
+/// The first warnings, the one that says what is missing, and then the first notes.
+fn listed(zone: &Zone, found: Vec<Warning>, gap: Gap) -> Vec<Warning> {
     let (notes, mut warnings): (Vec<_>, Vec<_>) = found.into_iter().partition(Warning::is_note);
+    let cause =
+        gap.or_else(|| (warnings.len() > MAX_WARNINGS).then_some("only the first warnings are listed"));
     warnings.truncate(MAX_WARNINGS);
+    warnings.extend(cause.map(|cause| Warning::incomplete(&zone.name, cause)));
     warnings.extend(notes.into_iter().take(MAX_WARNINGS));
-    Ok(warnings)
+    warnings
 }
 
 /// The warnings that the check of a zone's parent has about the recordsets which `child` hides.
@@ -171,9 +185,12 @@ pub(super) async fn hidden_in_parent(
     let parent = searchable_parent(tx, cx, child).await?;
     let is_own = |parent: &Zone| parent.project_id == child.project_id && parent.kind == ZoneKind::Primary;
     let Some(parent) = parent.filter(is_own) else { return Ok(Vec::new()) };
-    let sets = dependents::below(tx, parent.id, std::slice::from_ref(&child.name)).await?;
+    let cuts = HashSet::from([child.name.clone()]);
+    let sets = dependents::below(tx, parent.id, &cuts, MAX_HIDDEN_BY_CHILD).await?;
+    let sets = Vec::from_iter(sets.into_iter().flatten());
     let site = site(tx, cx, &parent, &sets).await?;
-    let found = in_zone(tx, &parent, &site, &sets, &mut Excerpt::default()).await?;
+    let found =
+        in_zone(tx, &parent, &site, &sets, Extent::All(cx), &mut Excerpt::default(), &mut None).await?;
     // The reply has only texts, so the client's `hidden_in_parent` and the console's `hiddenInParent` list these too.
     let codes = [Code::BelowChildZone.as_str(), Code::BelowDelegation.as_str()];
     let hidden = found.iter().flatten().filter(|warning| codes.contains(&warning.code.as_str()));
@@ -213,24 +230,31 @@ async fn site(tx: &mut dyn Tx, cx: &Cx, zone: &Zone, sets: &[Set]) -> Result<Sit
     // The guest of a share must not learn of the owner's other zones, nor a token of those outside its rules.
     if has_direct_access(cx, zone.project_id.as_ref()) {
         let names = neighbours::candidates(&zone.name, sets);
+        site.neighbour_candidates = names.len();
         site.neighbours.extend(checked::neighbours(tx, zone, &names).await?);
         site.neighbours.retain(|_, neighbour| cx.caller.rules_allow_reading(neighbour.id));
     }
     Ok(site)
 }
 
-/// Runs [`check::in_zone`] on as many of the first recordsets as the limits allow, and checks them against the
-/// neighbours that they point into.
+/// Runs [`check::in_zone`] on the first recordsets, and checks them against the neighbours that they point into.
 async fn in_zone(
     tx: &mut dyn Tx,
     zone: &Zone,
     site: &Site,
     sets: &[Set],
+    extent: Extent<'_>,
     excerpt: &mut Excerpt,
+    gap: &mut Gap,
 ) -> Result<Vec<Vec<Warning>>, StoreError> {
     let judge = |set: &Set, excerpt: &Excerpt| check::in_zone(site, set, excerpt);
-    let mut found = with_names(tx, zone.id, sets, excerpt, judge).await?;
+    let judged = excerpts::judge(tx, zone.id, sets, extent, excerpt, judge).await?;
+    let or_unchecked = |(found, set): (Option<_>, &Set)| found.unwrap_or_else(|| vec![set.unchecked()]);
+    let mut found = Vec::from_iter(judged.into_iter().zip(sets).map(or_unchecked));
     let mut others = neighbours::referred(site, sets);
+    if neighbours::meets_bound(sets, site.neighbour_candidates, &others) {
+        gap.get_or_insert("the records point to too many names or zones");
+    }
     if others.is_empty() {
         return Ok(found);
     }
@@ -251,65 +275,12 @@ async fn in_zone(
                     list.extend(warnings);
                 }
             }
-            break;
+            return Ok(found);
         }
         tokio::task::yield_now().await;
     }
+    gap.get_or_insert("an SPF policy leads through too many names");
     Ok(found)
-}
-
-async fn load(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    names: Vec<Name>,
-    excerpt: &mut Excerpt,
-) -> Result<(), StoreError> {
-    let (stored, children) = checked::at_names(tx, zone, &names).await?;
-    excerpt.add(names, stored, children);
-    Ok(())
-}
-
-/// Loads the names that a check has asked `excerpt` for in vain. Returns whether there were any.
-async fn load_missing(tx: &mut dyn Tx, zone: ZoneId, excerpt: &mut Excerpt) -> Result<bool, StoreError> {
-    let names = excerpt.take_missing();
-    let has_missed = !names.is_empty();
-    load(tx, zone, names, excerpt).await?;
-    Ok(has_missed)
-}
-
-/// Runs `judge` on as many of the first recordsets as the limits allow, which is at least one, and loads the names that
-/// it asks for. One whose names are not all loaded after the last round gets no warning.
-pub(super) async fn with_names<T: Sync, R: Clone + Send>(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    sets: &[T],
-    excerpt: &mut Excerpt,
-    judge: impl Fn(&T, &Excerpt) -> Vec<R> + Send,
-) -> Result<Vec<Vec<R>>, StoreError> {
-    let (mut found, mut room): (Vec<Option<Vec<R>>>, _) = (vec![None; sets.len()], MAX_LOOKUPS);
-    for _ in 0..MAX_ROUNDS {
-        let (mut wanted, mut lookups, mut end) = (HashSet::new(), 0, found.len());
-        for (at, (set, slot)) in
-            sets.iter().zip(&mut found).enumerate().filter(|(_, (_, slot))| slot.is_none())
-        {
-            if at > 0 && lookups >= room.min(MAX_ROUND_LOOKUPS) {
-                end = at;
-                break;
-            }
-            let (warnings, missing) = (judge(set, excerpt), excerpt.take_missing());
-            *slot = missing.is_empty().then_some(warnings);
-            wanted.extend(missing);
-            lookups += excerpt.take_lookups();
-        }
-        found.truncate(end);
-        if wanted.is_empty() {
-            break;
-        }
-        room = room.saturating_sub(lookups);
-        tokio::task::yield_now().await;
-        load(tx, zone, Vec::from_iter(wanted), excerpt).await?;
-    }
-    Ok(found.into_iter().map(Option::unwrap_or_default).collect())
 }
 
 #[cfg(test)]

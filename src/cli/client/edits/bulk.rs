@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::review::{Consent, Review, each};
 use crate::cli::client::api::reply::{Reply, Unread};
 use crate::cli::client::api::resources::{Session, Zone};
-use crate::cli::client::output::{Column, table, text};
+use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Changing, Client, Connection, names};
 use crate::cli::database_name::print_as;
 
@@ -55,6 +55,9 @@ pub(in crate::cli) struct Merge {
     /// Let the snippet's SPF policy and TTLs replace each zone's.
     #[arg(long)]
     replace: bool,
+    /// Add the snippet's MX records to each zone's, instead of replacing those.
+    #[arg(long)]
+    keep_mx: bool,
     /// Each zone's name or id; * matches any characters.
     #[arg(required = true)]
     zones: Vec<String>,
@@ -89,6 +92,7 @@ pub(in crate::cli) struct Undo {
 #[derive(Deserialize)]
 struct ChangedZone {
     zone_id: String,
+    zone_name: String,
     zone_deleted: bool,
 }
 
@@ -150,7 +154,7 @@ impl Merge {
         let file = self.snippet.display();
         let snippet = decode(bytes.with_context(|| format!("failed to read {file}"))?)
             .map_err(|error| anyhow!("{file}: {}", error.message))?;
-        let merge = json!({"snippet": snippet, "replace": self.replace});
+        let merge = json!({"snippet": snippet, "replace": self.replace, "keep_mx": self.keep_mx});
         edit_all(&self.zones, json!({"merge": merge}), self.consent, self.options)
     }
 }
@@ -179,18 +183,35 @@ fn undo_edit(id: EditId, consent: Consent, Changing { wait, api }: Changing) -> 
         let filters = [("edit_id", Some(id.as_str())), ("limit", Some("max"))];
         let changes =
             client.list_by_marker::<ChangedZone>("/changes", &filters, "changes", usize::MAX).await?;
-        let ids: BTreeSet<_> =
-            changes.iter().filter(|one| !one.zone_deleted).map(|one| one.zone_id.clone()).collect();
         ensure!(
-            !ids.is_empty(),
+            !changes.is_empty(),
             "the history of your zones has no edit {id}; an admin can look in all with --all-projects"
         );
+        let (deleted, present): (Vec<_>, Vec<_>) = changes.iter().partition(|one| one.zone_deleted);
+        for name in BTreeSet::from_iter(deleted.iter().map(|one| printable(&one.zone_name))) {
+            crate::cli::warn(format_args!("{name} is skipped, because it is deleted"));
+        }
+        let ids: BTreeSet<_> = present.iter().map(|one| one.zone_id.clone()).collect();
+        for name in of_other_projects(client, &id, &ids).await {
+            crate::cli::warn(format_args!(
+                "{name} is skipped, because it is another project's; use --all-projects"
+            ));
+        }
+        ensure!(!ids.is_empty(), "all zones of the edit {id} are deleted");
         let mut zones =
             each("Reading", Vec::from_iter(ids), async |zone: String| client.zone(&zone).await).await?;
         zones.sort_by_cached_key(|zone| zone.name.clone());
         let edit = json!({"undo": {"edit_id": id}});
         Review { client, consent, wait, edit, new_zone: None }.run(&zones).await
     })
+}
+
+/// The zones of an edit that the caller sees only with `--all-projects`. A caller without that right finds none.
+async fn of_other_projects(client: &Client, edit: &str, seen: &BTreeSet<String>) -> BTreeSet<String> {
+    let filters = [("edit_id", Some(edit)), ("limit", Some("max")), ("all_projects", Some("true"))];
+    let all = client.list_by_marker::<ChangedZone>("/changes", &filters, "changes", usize::MAX).await;
+    let others = all.iter().flatten().filter(|one| !one.zone_deleted && !seen.contains(&one.zone_id));
+    others.map(|one| printable(&one.zone_name)).collect()
 }
 
 /// Creates the zone that `body` describes, with the records of `source` and by default its TTL.

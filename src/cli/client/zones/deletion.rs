@@ -59,6 +59,9 @@ struct Dependents {
     dependents: Vec<Dependent>,
     /// Includes those that the server did not list.
     total: usize,
+    /// Present only if the search has met a bound.
+    #[serde(default)]
+    incomplete: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -102,7 +105,7 @@ pub(in crate::cli::client) async fn delete(
 /// Names the records of other zones that depend on `zone`. A failure of this check does not stop the deletion.
 async fn warn_of_dependents(client: &Client, zone: &Zone) {
     let found = match client.get_if_found::<Dependents>(&format!("{}/dependents", zone.path())).await {
-        Ok(Some(found)) if found.total > 0 => found,
+        Ok(Some(found)) if found.total > 0 || found.incomplete => found,
         // Designate does not have the route.
         Ok(_) => return,
         Err(error) => {
@@ -120,6 +123,9 @@ async fn warn_of_dependents(client: &Client, zone: &Zone) {
     let unlisted = found.total.saturating_sub(found.dependents.len());
     if unlisted > 0 {
         lines.push(format!("and {unlisted} more"));
+    }
+    if found.incomplete {
+        lines.push("the search is incomplete, so there may be more [check_incomplete]".into());
     }
     crate::cli::warn(lines.join("\n  "));
 }

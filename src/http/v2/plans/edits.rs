@@ -61,6 +61,9 @@ struct MergeEdit {
     /// With true, the snippet's SPF policies and TTLs replace the zone's.
     #[serde(default)]
     replace: bool,
+    /// With true, the snippet's MX records are added to the zone's.
+    #[serde(default)]
+    keep_mx: bool,
     /// Changes to the `rows` of an earlier plan for the same text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     corrections: Vec<CorrectionBody>,
@@ -98,7 +101,7 @@ struct EditView<'a> {
 
 /// A request with everything that its plan needs besides the zone.
 enum Edit {
-    Merge { text: String, corrections: Vec<Correction>, replace: bool },
+    Merge { text: String, corrections: Vec<Correction>, options: edits::MergeOptions },
     Replace(Mention, Mention),
     Copy { target: Box<Current>, exists: bool },
     Undo(Box<edits::Undo>),
@@ -118,9 +121,9 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
         let _permit = permit;
         let mut pasted = None;
         let (zone, plan) = match &edit {
-            Edit::Merge { text, corrections, replace } => {
+            Edit::Merge { text, corrections, options } => {
                 let input = Input { text, corrections };
-                let plan = edits::merge(&current, project.as_ref(), input, *replace);
+                let plan = edits::merge(&current, project.as_ref(), input, *options);
                 pasted = Some(RowsView::of(input, &current.zone.name, &plan));
                 (&current.zone, plan)
             }
@@ -168,9 +171,13 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
 impl Request {
     async fn load(self, ctx: &Ctx, zone: &Zone) -> Result<Edit, ApiError> {
         match (self.merge, self.replace, self.copy, self.undo) {
-            (Some(MergeEdit { snippet, replace, corrections }), None, None, None) => {
+            (Some(MergeEdit { snippet, replace, keep_mx, corrections }), None, None, None) => {
                 let corrections = corrections.into_iter().map(Correction::from).collect();
-                Ok(Edit::Merge { text: snippet, corrections, replace })
+                Ok(Edit::Merge {
+                    text: snippet,
+                    corrections,
+                    options: edits::MergeOptions { replace, keep_mx },
+                })
             }
             (None, Some(ReplaceEdit { old, new }), None, None) => {
                 let read =

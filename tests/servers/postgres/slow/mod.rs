@@ -2,5 +2,6 @@
 
 mod accident_table;
 mod accidents;
+mod edits;
 mod killed_backups;
 mod recovered_secondaries;

@@ -7,6 +7,7 @@ mod everyday;
 mod many_zones;
 mod moving_in;
 mod refusals;
+mod remarks;
 mod replies;
 
 use std::io::Write as _;

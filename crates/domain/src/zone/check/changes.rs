@@ -9,7 +9,7 @@ use super::excerpt::MAX_RECORDS;
 use super::mail::is_spf_policy;
 use super::records::named_host;
 use super::targets::{ACME_LABEL, has_label};
-use super::{Code, Set, Warning, is_reverse, spf, text_of};
+use super::{Set, is_reverse, spf, text_of};
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
 use crate::dns::record_type::RecordType;
@@ -19,11 +19,9 @@ use crate::zone::alias::ADDRESS_TYPES;
 use crate::zone::recordset::Recordset;
 
 /// The recordsets of one write that are checked.
-pub const MAX_CHANGES: usize = 1000;
+pub const MAX_CHANGES: usize = 10_000;
 /// The warnings, and the notes, that the reply to one write lists.
 pub const MAX_WARNINGS: usize = 100;
-/// The new delegations of one write below which hidden recordsets are looked for.
-const MAX_CUTS: usize = 32;
 /// The types that give a name its addresses.
 pub(super) const ADDRESS_SOURCES: [RecordType; 4] =
     [RecordType::A, RecordType::Aaaa, RecordType::ALIAS, RecordType::Cname];
@@ -38,15 +36,6 @@ const DEPENDENT_TYPES: [RecordType; 8] = [
     RecordType::Https,
     RecordType::Svcb,
 ];
-
-/// How a write was made.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Call {
-    /// One of Designate's calls for a single recordset.
-    Single,
-    /// A change set, a rollback or a plan.
-    ChangeSet,
-}
 
 /// A recordset as a write leaves it. A deleted one has no records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,44 +71,26 @@ impl Changed {
 /// A recordset before and after a write.
 #[derive(Debug)]
 pub struct Edit {
-    /// The first few dozen records.
+    /// Of a type other than TXT, only the first few dozen records.
     pub(super) before: Vec<RData>,
     pub after: Set,
 }
 
 impl Edit {
     pub fn new(before: &[String], after: Set) -> Self {
-        let before = before.iter().take(MAX_RECORDS).filter_map(|text| read_stored(after.kind, text).ok());
+        let kept = if after.kind == RecordType::Txt { usize::MAX } else { MAX_RECORDS };
+        let before = before.iter().take(kept).filter_map(|text| read_stored(after.kind, text).ok());
         Self { before: before.collect(), after }
     }
 
     pub fn unchanged(after: Set) -> Self {
-        Self { before: after.records.iter().take(MAX_RECORDS).cloned().collect(), after }
+        Self { before: after.records.clone(), after }
     }
 
     /// Whether a single call asks for the check against its zone.
     pub fn needs_zone(&self, apex: &Name) -> bool {
         !self.after.records.is_empty() && self.after.needs_zone(apex)
-            || !Reach::of(apex, std::slice::from_ref(self), Call::Single).is_empty()
-    }
-
-    /// The note for other texts that replace an SPF policy, as when a text is set that was meant to be added.
-    pub fn replaced_policy(&self) -> Vec<Warning> {
-        let set = &self.after;
-        if set.kind != RecordType::Txt || set.records.is_empty() || !self.is_removal() {
-            return Vec::new();
-        }
-        let harm = "the new texts replace the SPF policy, so the name has none";
-        set.unsilenced(vec![set.warning(Code::FollowsChange, harm, "add it again if the name sends mail")])
-    }
-
-    /// Whether these are the addresses or the CNAME of a host, or a text that marks who manages it.
-    fn is_of_host(&self, apex: &Name) -> bool {
-        let Set { name, kind, .. } = &self.after;
-        matches!(kind, RecordType::A | RecordType::Aaaa | RecordType::Cname | RecordType::Txt)
-            && name != apex
-            && !name.labels().any(|label| label.starts_with('_'))
-            && !has_policy(&self.before)
+            || !Reach::of(apex, std::slice::from_ref(self)).is_empty()
     }
 
     /// Whether the recordset is gone, or the SPF policy among its texts.
@@ -133,8 +104,8 @@ impl Edit {
         has_policy(&self.before) && !lookup_terms(&self.after.records).is_subset(&lookup_terms(&self.before))
     }
 
-    /// The types of the records that can be affected. A routine edit is followed only to the targets that it breaks.
-    fn affected_types(&self, apex: &Name, is_routine: bool) -> &'static [RecordType] {
+    /// The types of the records that can be affected.
+    fn affected_types(&self, apex: &Name) -> &'static [RecordType] {
         let Self { before, after } = self;
         let gives_addresses = ADDRESS_SOURCES.contains(&after.kind);
         let is_cut = matches!(after.kind, RecordType::Ns | RecordType::DNAME);
@@ -143,15 +114,14 @@ impl Edit {
             _ if has_label(&after.name, ACME_LABEL) => &[],
             RecordType::Ptr if is_reverse(apex) => &[],
             _ if self.is_removal() && !gives_addresses && !is_cut => &[RecordType::Cname, RecordType::Txt],
-            _ if self.is_removal() && is_routine => {
-                &[RecordType::Mx, RecordType::Ns, RecordType::Srv, RecordType::Cname, RecordType::ALIAS]
-            }
             _ if self.is_removal() => &DEPENDENT_TYPES,
             RecordType::Cname if before.is_empty() => &[RecordType::Mx, RecordType::Ns, RecordType::Srv],
-            _ if is_routine => &[],
+            RecordType::Ns if !before.is_empty() && *before != after.records => &[RecordType::DS],
             RecordType::Mx if !before.is_empty() && *before != after.records => &[RecordType::Txt],
             RecordType::Txt if self.adds_lookup() => &[RecordType::Txt],
-            _ if gives_addresses && before.iter().any(|data| !after.records.contains(data)) => {
+            _ if gives_addresses
+                && before.iter().take(MAX_RECORDS).any(|data| !after.records.contains(data)) =>
+            {
                 &[RecordType::Mx, RecordType::Txt, RecordType::Https, RecordType::Svcb]
             }
             _ => &[],
@@ -200,44 +170,41 @@ impl Set {
 #[derive(Debug, Default)]
 pub struct Reach {
     /// The names whose answers have changed.
-    names: HashSet<Name>,
+    pub names: HashSet<Name>,
     /// The names below which the answers have changed, because of a wildcard, a delegation or a DNAME.
-    subtrees: HashSet<Name>,
-    /// The types of the records that can have one of the [`Self::suffixes`] in their data.
+    pub subtrees: HashSet<Name>,
+    /// The types of the records that can have such a name in their data.
     pub kinds: Vec<RecordType>,
     /// The owners of the records that can be affected without naming anything.
     pub owners: Vec<Name>,
     /// The new delegations.
-    pub cuts: Vec<Name>,
-    /// Only a removal or a further SPF lookup is followed into other zones, because that search costs more than
-    /// the write.
+    pub cuts: HashSet<Name>,
+    /// Only a removal or a further SPF lookup can break the records of other zones.
     pub crosses_zones: bool,
 }
 
 impl Reach {
-    pub fn of(apex: &Name, edits: &[Edit], call: Call) -> Self {
+    pub fn of(apex: &Name, edits: &[Edit]) -> Self {
         let mut reach = Self::default();
         let mut kinds: HashSet<RecordType> = HashSet::new();
         for edit in edits {
             let Set { name, kind, records, .. } = &edit.after;
             let is_delegation = *kind == RecordType::Ns && name != apex;
-            if is_delegation && edit.before.is_empty() && !records.is_empty() && reach.cuts.len() < MAX_CUTS {
-                reach.cuts.push(name.clone());
+            if is_delegation && edit.before.is_empty() && !records.is_empty() {
+                reach.cuts.insert(name.clone());
             }
-            // Programs change hosts through single calls all day, and ignore the warnings.
-            let is_routine = call == Call::Single && edit.is_of_host(apex);
-            let affected = edit.affected_types(apex, is_routine);
+            let affected = edit.affected_types(apex);
             if affected.is_empty() {
                 continue;
             }
             kinds.extend(affected);
-            reach.crosses_zones |= !is_routine && (edit.is_removal() || edit.adds_lookup());
+            reach.crosses_zones |= edit.is_removal() || edit.adds_lookup();
             reach.names.insert(name.clone());
             reach.subtrees.extend(name.parent().filter(|_| name.is_wildcard()));
             if is_delegation || *kind == RecordType::DNAME {
                 reach.subtrees.insert(name.clone());
             }
-            if !is_routine && !edit.before.is_empty() {
+            if !edit.before.is_empty() {
                 reach.owners.extend(implying_owners(name));
             }
         }
@@ -260,9 +227,10 @@ impl Reach {
         self.names.is_empty() && self.cuts.is_empty()
     }
 
-    /// Every name whose answer has changed ends in one of these.
-    pub fn suffixes(&self) -> Vec<Name> {
-        self.names.union(&self.subtrees).cloned().collect()
+    /// Whether a name is at or below a new delegation.
+    pub fn is_cut_off(&self, name: &Name) -> bool {
+        !self.cuts.is_empty()
+            && (self.cuts.contains(name) || name.ancestors().any(|above| self.cuts.contains(&above)))
     }
 
     /// Whether a recordset is below a new delegation, or depends on a name whose answer has changed.
@@ -270,7 +238,7 @@ impl Reach {
         let is_changed = |name: &Name| {
             self.names.contains(name) || name.ancestors().any(|above| self.subtrees.contains(&above))
         };
-        self.cuts.iter().any(|cut| set.name.is_within(cut))
+        self.is_cut_off(&set.name)
             || set
                 .records
                 .iter()
@@ -284,13 +252,13 @@ mod tests {
     use super::*;
 
     /// The types that are searched after an edit in the zone `apex`, and where else the search looks.
-    fn searched(apex: &str, call: Call, subject: &str, before: &str, after: &str) -> String {
+    fn searched(apex: &str, subject: &str, before: &str, after: &str) -> String {
         let (label, kind) = subject.split_once(' ').unwrap();
         let name = Name::parse(format!("{label}.{apex}").trim_start_matches("@.")).unwrap();
         let records = |text: &str| Vec::from_iter(text.split_terminator(" | ").map(str::to_owned));
         let kind = RecordType::from_uppercase(kind).unwrap();
         let edit = Edit::new(&records(before), Set::read(name, kind, &records(after)));
-        let reach = Reach::of(&Name::parse(apex).unwrap(), &[edit], call);
+        let reach = Reach::of(&Name::parse(apex).unwrap(), &[edit]);
         let mut words = Vec::from_iter(reach.kinds.iter().map(ToString::to_string));
         words.extend((!reach.owners.is_empty()).then(|| String::from("owners")));
         words.extend(reach.crosses_zones.then(|| String::from("zones")));
@@ -301,27 +269,29 @@ mod tests {
     fn search_is_as_narrow_as_the_edit_allows() {
         let all = "MX NS SRV CNAME ALIAS TXT HTTPS SVCB owners zones";
         let texts = "CNAME TXT owners zones";
-        // The recordset, its records before and after, and the search for a single call and for a change set.
+        // The recordset, its records before and after, and the search.
         #[rustfmt::skip]
         let cases = [
-            ("vm A", "", "192.0.2.1", "", ""),
-            ("vm.dev A", "192.0.2.1", "192.0.2.2", "", "MX TXT HTTPS SVCB owners"),
-            ("vm A", "192.0.2.1", "", "MX NS SRV CNAME ALIAS", all),
-            ("vm CNAME", "a.example.", "", "MX NS SRV CNAME ALIAS", all),
-            ("vm CNAME", "", "a.example.", "MX NS SRV", "MX NS SRV"),
-            ("vm TXT", "owner=a", "", "CNAME TXT", texts),
-            ("@ A", "192.0.2.1", "", all, all),
-            ("spf TXT", r#""v=spf1 mx""#, "", texts, texts),
-            ("spf TXT", r#""v=spf1 mx""#, r#""v=spf1 mx a""#, "TXT owners zones", "TXT owners zones"),
-            ("spf TXT", r#""v=spf1 mx a""#, r#""v=spf1 mx ip4:192.0.2.1""#, "", ""),
-            ("s._domainkey TXT", "p=", "", texts, texts),
-            ("_acme-challenge TXT", "token", "", "", ""),
+            ("vm A", "", "192.0.2.1", ""),
+            ("vm.dev A", "192.0.2.1", "192.0.2.2", "MX TXT HTTPS SVCB owners"),
+            ("vm A", "192.0.2.1", "", all),
+            ("vm CNAME", "a.example.", "", all),
+            ("vm CNAME", "", "a.example.", "MX NS SRV"),
+            ("vm TXT", "owner=a", "", texts),
+            ("lab NS", "a.example.", "b.example.", "owners"),
+            ("spf TXT", r#""v=spf1 mx""#, "", texts),
+            ("spf TXT", r#""v=spf1 mx""#, r#""v=spf1 mx a""#, "TXT owners zones"),
+            ("spf TXT", r#""v=spf1 mx a""#, r#""v=spf1 mx ip4:192.0.2.1""#, ""),
+            ("s._domainkey TXT", "p=", "", texts),
+            ("_acme-challenge TXT", "token", "", ""),
         ];
-        for (subject, before, after, single, change_set) in cases {
-            let found = [Call::Single, Call::ChangeSet]
-                .map(|call| searched("example.org.", call, subject, before, after));
-            assert_eq!(found, [single, change_set], "{subject}: {before} to {after}");
+        for (subject, before, after, expected) in cases {
+            assert_eq!(
+                searched("example.org.", subject, before, after),
+                expected,
+                "{subject}: {before} to {after}"
+            );
         }
-        assert_eq!(searched("2.0.192.in-addr.arpa.", Call::Single, "1 PTR", "a.example.", ""), "");
+        assert_eq!(searched("2.0.192.in-addr.arpa.", "1 PTR", "a.example.", ""), "");
     }
 }

@@ -5,12 +5,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::changes::{ADDRESS_SOURCES, Call, Changed, Edit, Reach};
+use super::changes::{ADDRESS_SOURCES, Changed, Edit, Reach};
 use super::dependency::{Dependency, dependencies};
 use super::mail::is_spf_policy;
 use super::spf_lookups::check_includes;
 use super::targets::{Lack, Zone, may_be_absent};
-use super::{Code, Excerpt, Set, Site, Stored, Warning, spf};
+use super::{Code, Excerpt, Set, Site, Stored, Warning, named_host, spf, warning};
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
 use crate::dns::record_type::RecordType;
@@ -25,8 +25,6 @@ const MAX_COMPARED: usize = 128;
 const MAX_MAIL_SERVERS: usize = 10;
 /// After this many lookups of names, no further recordset is compared for a merge.
 const MAX_MERGE_LOOKUPS: usize = 50_000;
-/// The values of an answer that a remark lists.
-const MAX_LISTED: usize = 3;
 
 /// Where a recordset stands in relation to a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +42,7 @@ pub fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<War
 
 /// The remarks about the dependent records of a zone for a merge, which has not been applied to `stored`.
 pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec<Warning> {
-    let reach = Reach::of(apex, edits, Call::ChangeSet);
+    let reach = Reach::of(apex, edits);
     if reach.is_empty() {
         return Vec::new();
     }
@@ -66,6 +64,7 @@ pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec
     for (set, place) in &sets {
         lookups += excerpt.take_lookups();
         if lookups > MAX_MERGE_LOOKUPS {
+            found.push(Warning::incomplete(apex, "too many records depend on the change"));
             break;
         }
         loop {
@@ -99,12 +98,17 @@ fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bo
     let all = set.records.iter().enumerate().flat_map(|(index, data)| {
         dependencies(&set.name, data).into_iter().map(move |dependency| (index, data, dependency))
     });
-    for (index, data, dependency) in all.take(MAX_COMPARED) {
-        // All addresses of a recordset would get the same remark, and so would all DS records.
-        let is_repeat = index > 0 && matches!(dependency.role, Role::OtherFamily | Role::Secured);
-        if !is_repeat && !may_be_absent(&site.apex, &set.name, &dependency) {
+    // All addresses of a recordset would get the same remark, and so would all DS records.
+    let mut all = all.filter(|(index, _, dependency)| {
+        *index == 0 || !matches!(dependency.role, Role::OtherFamily | Role::Secured)
+    });
+    for (index, data, dependency) in all.by_ref().take(MAX_COMPARED) {
+        if !may_be_absent(&site.apex, &set.name, &dependency) {
             found.extend(comparison.remark(data, &dependency).map(|remark| remark.at(index, data)));
         }
+    }
+    if all.next().is_some() {
+        found.push(set.unchecked());
     }
     if place != Place::Changed && check_includes(site, set, &earlier).is_empty() {
         found.extend(check_includes(site, set, excerpt));
@@ -146,8 +150,7 @@ struct Comparison<'a> {
     after: Zone<'a>,
     set: &'a Set,
     place: Place,
-    /// The new records come from a provider, who does not know what else uses their names. Any other change of an
-    /// address is taken for a move of the whole host.
+    /// The new records come from a provider, so an address that replaces another is not the same host's.
     is_merge: bool,
 }
 
@@ -165,10 +168,17 @@ impl Comparison<'_> {
     fn altered(&self, data: &RData, dependency: &Dependency) -> Option<Warning> {
         let set = self.set;
         let (role, name) = (dependency.role, &dependency.name);
+        if role == Role::Secured {
+            return self.stale_ds();
+        }
         let old = Answer::of(&self.before, role, name)?;
         let new = Answer::of(&self.after, role, name)?;
         let removed = old.without(&new);
         let added = new.without(&old);
+        // A host that moves gets one new address for each old one, and keeps its services.
+        let is_one_for_one = removed.len() == added.len()
+            && removed.iter().all(|old| added.iter().any(|new| old.is_like(new)));
+        let is_other_host = self.is_merge || !added.is_empty() && !is_one_for_one;
         let falls_to_wildcard =
             new.is_from_wildcard && !old.is_from_wildcard && (old.values.is_empty() || !removed.is_empty());
         // A record that the change itself has written is meant for the new answer.
@@ -201,7 +211,7 @@ impl Comparison<'_> {
                     "correct the hint",
                 )
             }
-            Role::Sender if self.is_merge && !is_lenient(data) && !self.allows(data, &removed) => (
+            Role::Sender if is_other_host && !is_lenient(data) && !self.allows(data, &removed) => (
                 Code::MovesMail,
                 format!(
                     "the SPF term a follows {name}, so mail from {} is no longer allowed",
@@ -209,7 +219,7 @@ impl Comparison<'_> {
                 ),
                 "if that server sends mail, name it with ip4: or ip6:",
             ),
-            Role::Host if is_mail_server && self.is_merge && *name == self.after.site.apex => (
+            Role::Host if is_mail_server && is_other_host && *name == self.after.site.apex => (
                 Code::MovesMail,
                 format!(
                     "the target is the zone's own name, so incoming mail goes to {}",
@@ -244,6 +254,23 @@ impl Comparison<'_> {
             _ => return None,
         };
         Some(set.warning(code, harm, correction))
+    }
+
+    /// The warning for DS records that stay while all name servers of their delegation change.
+    fn stale_ds(&self) -> Option<Warning> {
+        let servers = |zone: &Zone<'_>| -> HashSet<Name> {
+            zone.contents.records(&self.set.name, RecordType::Ns).iter().filter_map(named_host).collect()
+        };
+        let old = servers(&self.before);
+        let new = servers(&self.after);
+        let has_moved = !old.is_empty() && !new.is_empty() && old.is_disjoint(&new);
+        (has_moved && self.place == Place::SameZone).then(|| {
+            self.set.warning(
+                Code::StaleDs,
+                "all name servers of the delegation change, so its names fail unless those sign with the same key",
+                "replace or delete the DS records",
+            )
+        })
     }
 
     /// Whether the SPF policy at the recordset's name allows the `removed` addresses of a server, but not the `added` ones.
@@ -288,10 +315,5 @@ fn listed(values: &[Mention]) -> String {
     // The target of a null MX record is no server.
     let servers =
         Vec::from_iter(values.iter().filter(|value| !matches!(value, Mention::Host(host) if host.is_root())));
-    let first = Vec::from_iter(servers.iter().take(MAX_LISTED).map(ToString::to_string)).join(", ");
-    match servers.len() {
-        0 => String::from("no server"),
-        1..=MAX_LISTED => first,
-        _ => format!("{first} and others"),
-    }
+    if servers.is_empty() { String::from("no server") } else { warning::listed(&servers) }
 }

@@ -43,7 +43,8 @@ impl Excerpt {
     pub fn change(&mut self, Edit { before, after }: &Edit) {
         let records = after.records.iter().take(MAX_RECORDS).cloned().collect();
         self.changed.entry(after.name.clone()).or_default().push((after.kind, records));
-        self.earlier.entry(after.name.clone()).or_default().push((after.kind, before.clone()));
+        let earlier = before.iter().take(MAX_RECORDS).cloned().collect();
+        self.earlier.entry(after.name.clone()).or_default().push((after.kind, earlier));
     }
 
     pub(super) const fn before(&self) -> Before<'_> {

@@ -17,6 +17,13 @@ pub(crate) fn text_of(data: &RData) -> Option<String> {
     Some(String::from_utf8_lossy(&text.strings().concat()).into_owned())
 }
 
+/// The `dmarc1` of a text that starts with `v=DMARC1;`.
+pub(crate) fn version_tag(data: &RData) -> Option<String> {
+    let text = text_of(data)?.to_ascii_lowercase();
+    let value = text.strip_prefix('v')?.trim_start().strip_prefix('=')?.trim_start();
+    value.split([';', ' ']).next().map(str::to_owned)
+}
+
 pub(super) fn is_spf_policy(data: &RData) -> bool {
     text_of(data).is_some_and(|text| spf::terms(&text).is_some())
 }

@@ -1,15 +1,15 @@
 //! The zone checker: finds data that is legal, but almost surely not what its owner meant.
 //!
 //! [`by_itself`] judges one recordset, and [`in_zone`] judges it against the zone's other names. Both serve zone files,
-//! hosted zones and the replies to writes. [`dependents`] judges what a change does to the records that depend on it.
+//! hosted zones and the replies to writes. [`losses`] judges what a change takes from its recordsets, and [`dependents`]
+//! what it does to the records that depend on them.
 //!
-//! The check of a write is bounded. It covers the first 1000 recordsets of a change, or fewer if they have many
-//! labels or targets. `store::repo::recordsets::dependents` bounds the search for dependent records. A single recordset
-//! call for a name directly below the apex does not look for a delegation at that name, and compares addresses with the
-//! pool's only for names that start with `ns` or `dns`.
+//! The creation of a single recordset directly below the apex does not look for a delegation at that name, and compares
+//! addresses with the pool's only for names that start with `ns` or `dns`.
 //!
 //! Invariants:
 //! - A warning refuses nothing.
+//! - A check that meets a bound says so, with [`Warning::incomplete`].
 //! - The work for one recordset does not grow with the zone: other recordsets are only looked up by name.
 //! - Nothing is said of names outside the zone and its [`neighbours`].
 //! - No advice is given that most healthy zones would get.
@@ -21,6 +21,7 @@ pub mod dependents;
 mod dkim;
 mod dmarc;
 mod excerpt;
+pub mod losses;
 mod mail;
 pub mod neighbours;
 mod private_key;
@@ -39,7 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub use self::excerpt::{Excerpt, Stored};
-pub(super) use self::mail::{is_dkim_key, text_of};
+pub(super) use self::mail::{is_dkim_key, text_of, version_tag};
 pub use self::records::is_reverse;
 pub(super) use self::records::named_host;
 pub(crate) use self::remark::Remark;
@@ -64,6 +65,8 @@ pub struct Site {
     pub name_servers: BTreeMap<String, BTreeSet<IpAddr>>,
     /// The [`neighbours`] that enclose an owner or a target, by their names. A file has none.
     pub neighbours: BTreeMap<Name, neighbours::Neighbour>,
+    /// The number of names at which a neighbour was looked for.
+    pub neighbour_candidates: usize,
     /// The names of the pool's name servers, if a delegation is checked. A file has none.
     pub pool_servers: Vec<Name>,
 }
@@ -75,6 +78,7 @@ impl Site {
             ttl,
             name_servers: BTreeMap::new(),
             neighbours: BTreeMap::new(),
+            neighbour_candidates: 0,
             pool_servers: Vec::new(),
         }
     }

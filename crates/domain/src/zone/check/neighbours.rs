@@ -15,13 +15,13 @@ use crate::zone::lookup;
 use crate::zone::mention::Role;
 
 /// The targets that one request looks at.
-const MAX_TARGETS: usize = 2000;
+const MAX_TARGETS: usize = 20_000;
 /// The names that one request looks up, both among the zones and within them.
-const MAX_NAMES: usize = 8192;
+const MAX_NAMES: usize = 65_536;
 /// The neighbours that one request reads.
-const MAX_ZONES: usize = 32;
+const MAX_ZONES: usize = 1000;
 /// The SPF policies of one request whose lookups are counted through neighbours.
-const MAX_POLICIES: usize = 32;
+const MAX_POLICIES: usize = 256;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Neighbour {
@@ -145,11 +145,8 @@ pub fn check_policies(
 ) -> Vec<(usize, Vec<Warning>)> {
     let mut zones = vec![Zone { site, contents, is_foreign: false }];
     zones.extend(others.iter().map(Referred::zone));
-    let references = others.iter().flat_map(|other| &other.references);
-    let including: BTreeSet<usize> =
-        references.filter(|one| one.target.role == Role::Policy).map(|one| one.set).collect();
     let mut found = Vec::new();
-    for index in including.into_iter().take(MAX_POLICIES) {
+    for index in including(others).into_iter().take(MAX_POLICIES) {
         if let Some(set) = sets.get(index)
             && check_includes(site, set, contents).is_empty()
         {
@@ -157,6 +154,21 @@ pub fn check_policies(
         }
     }
     found
+}
+
+/// The indexes of the SPF policies that include one of `others`.
+fn including(others: &[Referred]) -> BTreeSet<usize> {
+    let references = others.iter().flat_map(|other| &other.references);
+    references.filter(|one| one.target.role == Role::Policy).map(|one| one.set).collect()
+}
+
+/// Whether a bound may have cut short the [`candidates`] for `sets`, or the zones that they are [`referred`] to.
+pub fn meets_bound(sets: &[Set], candidates: usize, others: &[Referred]) -> bool {
+    references(sets).count() == MAX_TARGETS
+        || candidates == MAX_NAMES
+        || others.len() == MAX_ZONES
+        || others.iter().map(|other| other.names.len()).sum::<usize>() >= MAX_NAMES
+        || including(others).len() > MAX_POLICIES
 }
 
 /// The warning for a parent's recordset at or below the zone `child`, unless it is that zone's delegation.

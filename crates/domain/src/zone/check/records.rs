@@ -22,17 +22,25 @@ const CAA_TAGS: [&str; 7] =
 /// A lower TTL on NS, MX or DS records lets no cache bridge an outage.
 pub(super) const MIN_INFRASTRUCTURE_TTL: u32 = 30;
 
+/// The hexadecimal digits of an IPv6 address, each of which is a label of its reverse name.
+const IPV6_DIGITS: usize = 32;
+/// The starts of the SHA-256 and the SHA-512 digest of no input.
+const EMPTY_DIGESTS: [&str; 2] = [" e3b0c44298fc1c149afbf4c8996fb924", " cf83e1357eefb8bdf1542850d66d8007"];
+
 /// A code, the harm and the correction.
 type Flaw = (Code, String, String);
 
 pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
-    let whole = [owner(site, &set.name), low_ttl(site, set), mixed_records(set), name_server(site, set)];
+    let name = owner(site, &set.name).or_else(|| unreachable_ptr(set));
+    let whole = [name, low_ttl(site, set), mixed_records(set), name_server(site, set)];
     found.extend(
         whole.into_iter().flatten().map(|(code, harm, correction)| set.warning(code, harm, correction)),
     );
     for (index, data) in set.records.iter().enumerate() {
-        let flaw =
-            named_host(data).and_then(|host| target(site, set.kind, &host)).or_else(|| content(set, data));
+        let flaw = named_host(data)
+            .and_then(|host| target(site, set.kind, &host))
+            .or_else(|| content(set, data))
+            .or_else(|| empty_digest(set, data));
         found
             .extend(flaw.map(|(code, harm, correction)| set.warning(code, harm, correction).at(index, data)));
     }
@@ -88,6 +96,29 @@ fn owner(site: &Site, name: &Name) -> Option<Flaw> {
     let harm = "the name starts with a whole address, so no reverse lookup finds it";
     is_address
         .then(|| (Code::AddressAsName, harm.to_owned(), "use the reverse name of the address".to_owned()))
+}
+
+fn unreachable_ptr(set: &Set) -> Option<Flaw> {
+    let key = set.name.key();
+    let digits = key.strip_suffix(".ip6.arpa.").filter(|_| set.kind == RecordType::Ptr)?;
+    // A wildcard answers for many addresses, and a label with an underscore starts a name of DNS-SD.
+    if set.name.is_wildcard() || digits.contains('_') {
+        return None;
+    }
+    let is_digit = |label: &str| matches!(label.as_bytes(), [digit] if digit.is_ascii_hexdigit());
+    let harm = format!("the name does not have {IPV6_DIGITS} single digits, so no reverse lookup finds it");
+    (digits.split('.').count() != IPV6_DIGITS || !digits.split('.').all(is_digit))
+        .then(|| (Code::UnreachablePtr, harm, "use the reverse name of the address".to_owned()))
+}
+
+/// A pipeline whose first command fails still prints a digest.
+fn empty_digest(set: &Set, data: &RData) -> Option<Flaw> {
+    let text = (set.kind == RecordType::Tlsa).then(|| data.to_string().to_ascii_lowercase())?;
+    let harm = "the digest is that of no input, so no certificate matches";
+    EMPTY_DIGESTS
+        .iter()
+        .any(|start| text.contains(start))
+        .then(|| (Code::UnusableData, harm.to_owned(), "compute it again from the certificate".to_owned()))
 }
 
 fn target(site: &Site, kind: RecordType, name: &Name) -> Option<Flaw> {

@@ -9,23 +9,8 @@ use super::{Code, Warning};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Remark {
     Coded(Code),
-    /// A merge deletes addresses or a CNAME, and gives the name others.
-    DisplacedAddress,
-    /// A merge deletes other records for a CNAME.
-    DisplacedData,
-    /// A merge replaces a CNAME or an ALIAS by AAAA records alone.
-    LostIpv4,
-    FirstCaa,
-    /// The first CAA records of a name leave out Let's Encrypt.
-    ExcludingCaa,
     /// A merge creates a name such as `send.lab.lab.example.org`.
     RepeatedSubdomain,
-    NoMailServer,
-    LostDkimKey,
-    ReplacedPolicy,
-    UnenforcedDmarc,
-    LostSpfTerms,
-    UncountedLookups,
     /// A merge keeps the zone's TTL or SPF terms.
     NotTaken,
     /// A replacement leaves an SPF network that has both addresses.
@@ -45,25 +30,22 @@ pub(crate) enum Remark {
 impl Remark {
     pub(crate) const fn is_note(self) -> bool {
         match self {
-            Self::Coded(Code::FollowsChange | Code::OtherFamily)
-            | Self::DisplacedAddress
-            | Self::FirstCaa
-            | Self::ReplacedPolicy
-            | Self::UncountedLookups
+            Self::Coded(
+                Code::FollowsChange
+                | Code::OtherFamily
+                | Code::DisplacedAddress
+                | Code::FirstCaa
+                | Code::ReplacedMailServers
+                | Code::ReplacedPolicy
+                | Code::UncountedLookups,
+            )
             | Self::NotTaken
             | Self::WithinNetwork
             | Self::ManagedReturns
             | Self::NotCopied
             | Self::CopiedProof => true,
             Self::Coded(_)
-            | Self::DisplacedData
-            | Self::LostIpv4
-            | Self::ExcludingCaa
             | Self::RepeatedSubdomain
-            | Self::NoMailServer
-            | Self::LostDkimKey
-            | Self::UnenforcedDmarc
-            | Self::LostSpfTerms
             | Self::LeavesNetwork
             | Self::NotReplaced
             | Self::UnfitCopy => false,

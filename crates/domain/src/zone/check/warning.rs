@@ -13,6 +13,8 @@ use crate::dns::record_type::RecordType;
 
 /// Maximum characters of a record, or of a part of one, that a warning quotes.
 const MAX_QUOTED: usize = 80;
+/// The values that a remark lists.
+const MAX_LISTED: usize = 3;
 
 macro_rules! codes {
     ($($variant:ident $text:literal,)+) => {
@@ -81,6 +83,21 @@ codes! {
     PrivateType "private_type",
     IgnoredSpfTerm "ignored_spf_term",
     PrivateKey "private_key",
+    DisplacedAddress "displaced_address",
+    DisplacedData "displaced_data",
+    LostIpv4 "lost_ipv4",
+    FirstCaa "first_caa",
+    ExcludingCaa "excluding_caa",
+    ReplacedMailServers "replaced_mail_servers",
+    LostMailServers "lost_mail_servers",
+    LostDkimKey "lost_dkim_key",
+    ReplacedPolicy "replaced_policy",
+    UnenforcedDmarc "unenforced_dmarc",
+    LostSpfSenders "lost_spf_senders",
+    UncountedLookups "uncounted_lookups",
+    StaleDs "stale_ds",
+    UnreachablePtr "unreachable_ptr",
+    CheckIncomplete "check_incomplete",
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +135,12 @@ impl Set {
             .then(|| self.warning(Code::FailingAlias, harm, "repair the target, or choose another"))
     }
 
+    /// Says that this recordset is not checked completely.
+    pub fn unchecked(&self) -> Warning {
+        let harm = "the check is incomplete, because the records lead to too many names";
+        self.warning(Code::CheckIncomplete, harm, "check their targets yourself")
+    }
+
     /// A warning about the whole recordset.
     pub(super) fn warning(
         &self,
@@ -138,10 +161,26 @@ impl Set {
 }
 
 impl Warning {
+    /// Says that a check of the zone `apex` may have missed something, and why.
+    pub fn incomplete(apex: &Name, cause: impl fmt::Display) -> Self {
+        let harm = format!("the check is incomplete, because {cause}");
+        Set::read(apex.clone(), RecordType::Soa, &[]).warning(
+            Code::CheckIncomplete,
+            harm,
+            "after the change, run `ordain zone check --hosted`",
+        )
+    }
+
     /// Narrows the warning to one record of its recordset.
     pub(super) fn at(self, index: usize, data: &RData) -> Self {
         Self { index, record: Some(shortened(&data.to_string())), ..self }
     }
+}
+
+/// The first values, for a message.
+pub(super) fn listed(values: &[impl fmt::Display]) -> String {
+    let first = Vec::from_iter(values.iter().take(MAX_LISTED).map(|value| shortened(&value.to_string())));
+    first.join(", ") + if values.len() > MAX_LISTED { " and others" } else { "" }
 }
 
 /// A user's text for a message.

@@ -30,7 +30,7 @@
 //! follow a deleted marker; `inbox_trim` removes them after a day. A new list or sort key needs its columns there.
 //!
 //! A tool that loads rows with triggers disabled, as with `session_replication_role = replica`, must load
-//! `list_counts` and `record_keys` too. On PostgreSQL, the view `zone_updates` serves only processes of release
+//! `list_counts`, `record_keys` and `record_targets` too. On PostgreSQL, the view `zone_updates` serves only processes of release
 //! 0.2.0, and the server notices a dropped read through `client_connection_check_interval`.
 
 pub(super) mod counts;

@@ -1,172 +1,209 @@
 //! Finds the recordsets that may depend on what a write has changed, and what the changed ones were before.
 //!
-//! No index knows the names in record data, so the searches compare text. They need nothing that a writer maintains,
-//! and so also find the rows of earlier releases.
+//! Triggers keep the names in the data of users' records in `record_targets`, so a search reads only the recordsets
+//! that name a changed name.
 //!
-//! Invariant: each search reads a bounded number of rows, however large the zone, the project and the database are.
+//! Invariant: a search that leaves anything out says so.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
-use ordain_domain::ids::ZoneId;
+use ordain_domain::ids::{RecordsetId, ZoneId};
 use ordain_domain::zone::Zone;
 use ordain_domain::zone::check::Stored;
 use ordain_domain::zone::check::changes::{MAX_CHANGES, Reach};
 use ordain_domain::zone::generation::Generation;
 
 use super::checked::stored;
-use crate::driver::Tx;
+use crate::driver::{Dialect, Tx};
 use crate::error::StoreError;
+use crate::repo::list::range::lookup;
 use crate::row::Row;
 use crate::sql::Query;
 use crate::value::{Value, args};
 
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
-/// The recordsets of each type among which [`in_zone`] looks, and those that [`in_other_zones`] returns.
-const MAX_CANDIDATES: usize = 500;
-/// Leaves out large recordsets, because each would have to be parsed. An SPF policy stands among many other texts.
-const IS_SMALL: &str = "octet_length(records) <= CASE WHEN kind = 'TXT' THEN 8192 ELSE 2048 END";
-/// Beyond this number of names, a search does not compare each candidate with every name.
-const MAX_COMPARED: usize = 8;
-/// A project with more zones is not searched. A part of them would cost as much, and find little.
-const MAX_ZONES: u64 = 500;
-/// The recordsets of all zones that [`in_other_zones`] reads.
-const MAX_SEARCHED_SETS: u64 = 20_000;
-const COLUMNS: &str = "name, kind, records, description";
+/// The recordsets that one search reads.
+const MAX_CANDIDATES: usize = 50_000;
+/// The records of a larger recordset are read by a statement of their own, so that their sum can be bounded.
+const SMALL_BYTES: usize = 1024;
+/// The bytes of the larger recordsets that one search reads, and of the earlier records of one write.
+const MAX_BYTES: usize = 16 << 20;
+/// The size up to which the earlier records of a recordset are read.
+const MAX_EARLIER_BYTES: usize = 64 << 10;
 
-/// A recordset with its description.
-pub type Candidate = (Stored, Option<String>);
-
-fn candidate(mut row: Row) -> Result<Candidate, StoreError> {
-    let description = row.text_opt("description")?;
-    Ok((stored(row)?, description))
+#[derive(Debug)]
+pub struct Candidate {
+    pub zone_id: ZoneId,
+    pub set: Stored,
+    pub description: Option<String>,
 }
 
-/// Appends the condition that the records contain one of `names`. An SPF policy has them without the final dot, and
-/// may split them between two strings.
-fn and_contains(query: &mut Query, names: &[Name]) {
-    let text = format!("replace(lower(records), CAST({} AS TEXT), '')", query.argument(r#"\" \""#));
-    let contains = |name: &Name| {
-        let key = name.key();
-        format!("replace({text}, CAST({} AS TEXT), '') <> {text}", query.argument(key.trim_end_matches('.')))
-    };
-    let any = names.iter().map(contains).collect::<Vec<_>>().join(" OR ");
-    query.push(" AND (").push(&any).push(")");
+/// The recordsets that may be within a [`Reach`], by name and type.
+#[derive(Debug, Default)]
+pub struct Candidates {
+    pub found: Vec<Candidate>,
+    pub is_incomplete: bool,
+    seen: HashSet<RecordsetId>,
+    large_bytes: usize,
 }
 
-/// The recordsets of the changed zone that may be within `reach`, apart from those below its cuts.
-pub async fn in_zone(tx: &mut dyn Tx, zone: ZoneId, reach: &Reach) -> Result<Vec<Candidate>, StoreError> {
-    let names = reach.suffixes();
+/// Searches `zone`, and with `crosses_zones` the other primary zones of its project and pool. The recordsets below the
+/// cuts of `reach` are not looked for.
+pub async fn search(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    reach: &Reach,
+    crosses_zones: bool,
+) -> Result<Candidates, StoreError> {
     let mut queries = Vec::new();
+    let dialect = tx.dialect();
+    let naming = |targets| naming(dialect, targets, zone, &reach.kinds, crosses_zones);
     if !reach.kinds.is_empty() {
-        let mut query = Query::new("SELECT * FROM (");
-        let zone = query.argument(zone);
-        // `name <> ''` and the order select the index on zone and type.
-        let of_kind = |kind: &RecordType| {
-            format!(
-                "SELECT * FROM (SELECT {COLUMNS} FROM recordsets WHERE zone_id = {zone} AND kind = {} \
-                 AND name <> '' ORDER BY kind, id LIMIT {MAX_CANDIDATES}) k",
-                query.argument(*kind)
-            )
-        };
-        let all = reach.kinds.iter().map(of_kind).collect::<Vec<_>>().join(" UNION ALL ");
-        query.push(&all).push(") c WHERE ").push(IS_SMALL);
-        if names.len() <= MAX_COMPARED {
-            and_contains(&mut query, &names);
+        for names in Vec::from_iter(&reach.names).chunks(BATCH_SIZE) {
+            let mut targets = Query::new("target IN ");
+            targets.bind_set(names.iter().map(|name| Value::from(target_key(name))).collect());
+            queries.push(naming(targets));
         }
-        queries.push((query.sql.into(), query.args));
+        for top in &reach.subtrees {
+            let start = target_key(top);
+            // The slash is the character after the dot.
+            let end = format!("{}/", start.trim_end_matches('.'));
+            let mut targets = Query::new("target > ");
+            targets.bind(start).push(" AND target < ").bind(end);
+            queries.push(naming(targets));
+        }
     }
     for owners in reach.owners.chunks(BATCH_SIZE) {
-        let mut query =
-            Query::new(&format!("SELECT {COLUMNS} FROM recordsets WHERE {IS_SMALL} AND zone_id = "));
-        query.bind(zone).push(" AND NOT managed AND name_key IN ");
+        let mut query = in_zone(zone.id);
+        query.push(" AND NOT r.managed AND r.name_key IN ");
         query.bind_set(owners.iter().map(|name| Value::from(name.key())).collect());
-        queries.push((query.sql.into(), query.args));
+        queries.push(query);
     }
-    if queries.is_empty() {
-        return Ok(Vec::new());
+    // The index lacks managed recordsets, of which only this one can lose its targets.
+    if reach.kinds.contains(&RecordType::Ns) {
+        let mut query = in_zone(zone.id);
+        query.and_equal("r.name_key", zone.name.key()).and_equal("r.kind", RecordType::Ns);
+        queries.push(query);
     }
-    tx.query_all(queries).await?.into_iter().flatten().map(candidate).collect()
-}
-
-/// The other primary zones of the project and the pool of `zone`, each with its number of recordsets.
-pub async fn other_zones(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(ZoneId, u64)>, StoreError> {
-    let Some(project) = &zone.project_id else { return Ok(Vec::new()) };
-    let scope = format!("={project}");
-    // `name <> ''` and the order select the index on project and name.
-    let sql = format!(
-        "SELECT id, recordset_count FROM (SELECT id, pool_id, kind, action, recordset_count FROM zones \
-         WHERE deleted = '0' AND name <> '' AND project_id = $1 ORDER BY name_key \
-         LIMIT (SELECT CASE WHEN SUM(n) <= {MAX_ZONES} THEN {MAX_ZONES} ELSE 0 END FROM list_counts \
-         WHERE scope = $2 AND source = 'zones')) z \
-         WHERE pool_id = $3 AND id <> $4 AND kind = 'PRIMARY' AND action <> 'DELETE'"
-    );
-    let rows = tx.rows(sql, args![project, scope, zone.pool_id, zone.id]).await?;
-    rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("recordset_count")?))).collect()
-}
-
-/// The recordsets of `zones` that may be within the `reach` of a change to the zone `apex`. The largest zones are left
-/// out if all have too many recordsets.
-pub async fn in_other_zones(
-    tx: &mut dyn Tx,
-    mut zones: Vec<(ZoneId, u64)>,
-    apex: &Name,
-    reach: &Reach,
-) -> Result<Vec<Candidate>, StoreError> {
-    zones.sort_by_key(|(_, sets)| *sets);
-    let mut searched = Vec::new();
-    let mut total = 0;
-    for (id, sets) in zones {
-        total += sets;
-        if total <= MAX_SEARCHED_SETS {
-            searched.push(Value::from(id));
+    let mut candidates = Candidates::default();
+    for query in queries {
+        if candidates.is_incomplete {
+            break;
         }
+        candidates.read(tx, query).await?;
     }
-    if searched.is_empty() {
-        return Ok(Vec::new());
+    candidates
+        .found
+        .sort_by(|one, other| (&one.set.name, one.set.kind).cmp(&(&other.set.name, other.set.kind)));
+    Ok(candidates)
+}
+
+/// A name as `record_targets` has it.
+fn target_key(name: &Name) -> String {
+    Vec::from_iter(name.key().trim_end_matches('.').rsplit('.')).join(".") + "."
+}
+
+fn select() -> String {
+    format!(
+        "SELECT r.id, r.zone_id, r.name, r.kind, r.description, CAST(octet_length(r.records) AS BIGINT) AS bytes, \
+         CASE WHEN octet_length(r.records) <= {SMALL_BYTES} THEN r.records ELSE '[]' END AS records FROM "
+    )
+}
+
+fn in_zone(zone: ZoneId) -> Query {
+    let mut query = Query::new(&select());
+    query.push("recordsets r WHERE r.zone_id = ").bind(zone);
+    query
+}
+
+/// The recordsets of the types `kinds` that have one of the `targets`.
+fn naming(dialect: Dialect, targets: Query, zone: &Zone, kinds: &[RecordType], crosses_zones: bool) -> Query {
+    let mut query = Query::new(&select());
+    query.push("(SELECT zone_id, recordset_id FROM record_targets WHERE ").append(&targets);
+    if !crosses_zones {
+        query.and_equal("zone_id", zone.id);
     }
-    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM recordsets WHERE zone_id IN "));
-    query.bind_set(searched).push(" AND kind IN ").bind_list(reach.kinds.clone());
-    query.push(" AND NOT managed AND ").push(IS_SMALL);
-    let names = reach.suffixes();
-    and_contains(&mut query, if names.len() <= MAX_COMPARED { &names } else { std::slice::from_ref(apex) });
-    query.push(" LIMIT ").bind(MAX_CANDIDATES);
-    let rows = tx.rows(query.sql, query.args).await?;
-    let mut found = rows.into_iter().map(candidate).collect::<Result<Vec<_>, _>>()?;
-    found.sort_by(|(one, _), (other, _)| (&one.name, one.kind).cmp(&(&other.name, other.kind)));
-    Ok(found)
+    query.push(") t").push(&lookup(dialect, "zones", "z", "t.zone_id"));
+    query.push(&lookup(dialect, "recordsets", "r", "t.recordset_id"));
+    query.push(" WHERE r.kind IN ").bind_list(kinds.iter().copied());
+    query.push(" AND (z.id = ").bind(zone.id);
+    query.push(" OR z.deleted = '0' AND z.kind = 'PRIMARY' AND z.action <> 'DELETE'");
+    query.and_equal("z.project_id", zone.project_id.as_ref()).and_equal("z.pool_id", zone.pool_id).push(")");
+    query
+}
+
+impl Candidates {
+    async fn read(&mut self, tx: &mut dyn Tx, mut query: Query) -> Result<(), StoreError> {
+        query.push(" LIMIT ").bind(MAX_CANDIDATES + 1);
+        let rows = tx.rows(query.sql, query.args).await?;
+        self.is_incomplete |= rows.len() > MAX_CANDIDATES;
+        for mut row in rows {
+            let id: RecordsetId = row.id("id")?;
+            if !self.seen.insert(id) {
+                continue;
+            }
+            let bytes: usize = row.number("bytes")?;
+            let is_large = bytes > SMALL_BYTES;
+            self.large_bytes += if is_large { bytes } else { 0 };
+            if self.found.len() == MAX_CANDIDATES || self.large_bytes > MAX_BYTES {
+                self.is_incomplete = true;
+                break;
+            }
+            let mut candidate = candidate(row)?;
+            if is_large
+                && let Some(mut row) =
+                    tx.row("SELECT records FROM recordsets WHERE id = $1", args![id]).await?
+            {
+                candidate.set.records = row.json("records")?;
+            }
+            self.found.push(candidate);
+        }
+        Ok(())
+    }
+}
+
+fn candidate(mut row: Row) -> Result<Candidate, StoreError> {
+    Ok(Candidate {
+        zone_id: row.id("zone_id")?,
+        description: row.text_opt("description")?,
+        set: stored(row)?,
+    })
 }
 
 /// The records that the recordsets at `names` had before the generation `written_in`, if that has changed them. Without
-/// a generation, these are the stored ones. Large recordsets are left out.
+/// a generation, these are the stored ones. They are `None` if they are too large.
 pub async fn earlier(
     tx: &mut dyn Tx,
     zone: ZoneId,
     written_in: Option<Generation>,
     names: &[Name],
-) -> Result<HashMap<(Name, RecordType), Vec<String>>, StoreError> {
+) -> Result<HashMap<(Name, RecordType), Option<Vec<String>>>, StoreError> {
     let mut found = HashMap::new();
+    let mut bytes = 0;
     for names in names.chunks(BATCH_SIZE) {
-        let mut query = Query::new("SELECT name, kind, records FROM ");
+        let mut query = Query::new("SELECT name, kind, CASE WHEN octet_length(records) <= ");
+        query.push(&if bytes < MAX_BYTES { MAX_EARLIER_BYTES } else { 0 }.to_string());
+        query.push(" THEN records END AS records FROM ");
         if let Some(generation) = written_in {
             query.push(
                 "(SELECT name, lower(name) AS name_key, kind, COALESCE(before_records, '[]') AS records ",
             );
-            query
-                .push("FROM zone_journal WHERE zone_id = ")
-                .bind(zone)
-                .push(" AND generation = ")
-                .bind(generation);
-            query.push(" ORDER BY seq LIMIT ").bind(MAX_CHANGES).push(") j WHERE ");
+            query.push("FROM zone_journal WHERE zone_id = ").bind(zone).and_equal("generation", generation);
+            // An ALIAS has up to three entries.
+            query.push(" ORDER BY seq LIMIT ").bind(3 * MAX_CHANGES).push(") j WHERE ");
         } else {
             query.push("recordsets WHERE zone_id = ").bind(zone).push(" AND ");
         }
-        query.push(IS_SMALL).push(" AND name_key IN ");
-        query.bind_set(names.iter().map(|name| Value::from(name.key())).collect());
+        query.push("name_key IN ").bind_set(names.iter().map(|name| Value::from(name.key())).collect());
         for mut row in tx.rows(query.sql, query.args).await? {
-            found.insert((row.name("name")?, row.record_type("kind")?), row.json("records")?);
+            let key = (row.name("name")?, row.record_type("kind")?);
+            let records: Option<Vec<String>> =
+                if row.is_null("records")? { None } else { Some(row.json("records")?) };
+            bytes += records.iter().flatten().map(String::len).sum::<usize>();
+            found.entry(key).or_insert(records);
         }
     }
     Ok(found)

@@ -4,7 +4,7 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::zone::check::Warning;
-use ordain_domain::zone::check::changes::{Call, Changed};
+use ordain_domain::zone::check::changes::Changed;
 use ordain_domain::zone::check::zone_dependents::DependentRecord;
 use ordain_domain::zone::generation::Generation;
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,9 @@ pub(crate) struct ZoneDependents {
     /// The first of them.
     pub(crate) records: Vec<DependentRecord>,
     pub(crate) total: usize,
+    /// The search has met a bound, so there may be more.
+    #[serde(default)]
+    pub(crate) is_incomplete: bool,
 }
 
 /// Runs the zone checker on changes that were made, or only tried. Returns the warnings, and then the notes.
@@ -74,4 +77,11 @@ pub(crate) struct CheckedChange {
     /// `None` if the sender does not know the earlier records.
     pub(crate) before: Option<Vec<String>>,
     pub(crate) after: Changed,
+}
+
+/// How a write was made. Only a central of 0.7.0 reads it, and then checks less for a single call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Call {
+    Single,
+    ChangeSet,
 }

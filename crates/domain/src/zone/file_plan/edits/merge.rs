@@ -6,6 +6,7 @@
 //! | A, AAAA or ALIAS | all three are replaced, but AAAA leaves A; a CNAME goes, and no other type may remove a CNAME |
 //! | a DKIM key | the selector's texts are replaced |
 //! | other TXT, or CAA | it is added; a text replaces one with the same `v=` tag, and SPF policies are joined |
+//! | MX, with `keep_mx` | it is added, and replaces a null MX record and one with the same target |
 //! | another type | that type is replaced |
 //!
 //! Invariants:
@@ -15,8 +16,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{
-    Content, Current, Difference, Plan, comparable, data_of, error, have_same_data, losses, policies,
-    protection, snippet, version_tag,
+    Content, Current, Difference, Plan, comparable, data_of, error, have_same_data, policies, protection,
+    snippet,
 };
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
@@ -27,17 +28,27 @@ use crate::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
 use crate::ids::ProjectId;
 use crate::zone::alias;
 use crate::zone::check::changes::Edit;
-use crate::zone::check::{Remark, Set, dependents, is_dkim_key, spf, text_of};
+use crate::zone::check::{
+    Remark, Set, dependents, is_dkim_key, losses, named_host, spf, text_of, version_tag,
+};
 use crate::zone::mention::distinct;
 use crate::zone::ownership::Operation;
 use crate::zone::recordset::Recordset;
 
-/// Merges the snippet `text`. With `replace`, its SPF policies and TTLs win over the zone's.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct MergeOptions {
+    /// The snippet's SPF policies and TTLs win over the zone's.
+    pub replace: bool,
+    /// The snippet's MX records are added to the zone's.
+    pub keep_mx: bool,
+}
+
+/// Merges the snippet `text`.
 pub fn merge<'a, 't>(
     current: &'a Current,
     project: Option<&ProjectId>,
     text: impl Into<snippet::Input<'t>>,
-    replace: bool,
+    options: MergeOptions,
 ) -> Result<Plan<'a>, Vec<Finding>> {
     let mut plan = Plan::default();
     let owners = current.sets.iter().map(|set| &set.name).collect();
@@ -63,7 +74,7 @@ pub fn merge<'a, 't>(
         let Some(ZoneRecord { name, data, line, .. }) = given.first() else { continue };
         let kind = data.record_type();
         let old = stored.get(&(name, kind)).copied();
-        let merger = Merger { name, kind, old, given, zone_ttl: current.zone.ttl, replace };
+        let merger = Merger { name, kind, old, given, zone_ttl: current.zone.ttl, options };
         if let Some(record) = merger.source_of_new_ttl() {
             automatic_ttl.note(record);
         }
@@ -92,19 +103,13 @@ pub fn merge<'a, 't>(
                 format!("{subject} has the zone's subdomain twice; {advice}"),
             ));
         }
-        let may_give_ipv4 = [RecordType::A, RecordType::ALIAS, RecordType::Cname];
-        let gets_ipv4 = snippet
-            .get(&difference.name)
-            .is_some_and(|kinds| may_give_ipv4.iter().any(|kind| kinds.contains_key(&kind.number())));
-        for (remark, loss) in losses::of(difference, gets_ipv4) {
-            remarks.push((remark, format!("{subject} {loss}")));
-        }
     }
     for (remark, message) in remarks {
         plan.remark(remark, message);
     }
     let edits = Vec::from_iter(plan.differences.iter().map(edit_of));
-    for found in dependents::of_merge(&current.zone.name, &current.sets, &edits) {
+    let of_dependents = dependents::of_merge(&current.zone.name, &current.sets, &edits);
+    for found in losses::of(&edits).into_iter().chain(of_dependents) {
         let list = if found.is_note() { &mut plan.notes } else { &mut plan.warnings };
         list.add(None, found.to_string());
     }
@@ -147,7 +152,7 @@ struct Merger<'a, 's> {
     old: Option<&'a Recordset>,
     given: &'s [ZoneRecord],
     zone_ttl: Ttl,
-    replace: bool,
+    options: MergeOptions,
 }
 
 impl<'a> Merger<'a, '_> {
@@ -166,7 +171,7 @@ impl<'a> Merger<'a, '_> {
                 .filter(|_| !given_policies.is_empty())
                 .and_then(|terms| policies::not_taken(&terms, &given_policies)),
         ];
-        let advice = if old.is_some() && !self.replace {
+        let advice = if old.is_some() && !self.options.replace {
             "; with --replace, the given SPF policy and TTLs win"
         } else {
             ""
@@ -185,7 +190,7 @@ impl<'a> Merger<'a, '_> {
     fn ttl(&self) -> Option<Ttl> {
         let given = self.given.iter().find_map(|record| record.ttl);
         let Some(old) = self.old else { return given };
-        given.filter(|given| self.replace && *given != old.ttl.unwrap_or(self.zone_ttl)).or(old.ttl)
+        given.filter(|given| self.options.replace && *given != old.ttl.unwrap_or(self.zone_ttl)).or(old.ttl)
     }
 
     /// The snippet's record whose TTL the recordset takes, unless the recordset has that TTL already.
@@ -201,7 +206,7 @@ impl<'a> Merger<'a, '_> {
         if !given_policies.is_empty() {
             let is_policy = |data: &RData| spf::terms_of(data).is_some();
             let mut all: Vec<_> =
-                data_of(kind, held).filter(|data| !self.replace && is_policy(data)).collect();
+                data_of(kind, held).filter(|data| !self.options.replace && is_policy(data)).collect();
             if all.len() > 1 {
                 return Err(
                     "the zone has several SPF policies there, so receivers use none; remove all but one first",
@@ -219,6 +224,10 @@ impl<'a> Merger<'a, '_> {
         let is_added = keys.is_empty() && matches!(kind, RecordType::Txt | RecordType::Spf | RecordType::Caa);
         let tags: HashSet<String> = new.iter().filter_map(version_tag).collect();
         let stays = |text: &&String| match read_stored(kind, text) {
+            Ok(data) if kind == RecordType::Mx && self.options.keep_mx => {
+                let target = named_host(&data).filter(|host| !host.is_root());
+                new.contains(&data) || target.is_some() && new.iter().all(|given| named_host(given) != target)
+            }
             Ok(data) => {
                 new.contains(&data) || is_added && version_tag(&data).is_none_or(|tag| !tags.contains(&tag))
             }

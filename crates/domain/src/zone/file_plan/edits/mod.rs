@@ -7,7 +7,6 @@
 //! - An edit with an error has no plan. What a change set refuses is left to its dry run.
 
 mod copy;
-mod losses;
 mod merge;
 mod policies;
 pub mod snippet;
@@ -18,7 +17,7 @@ mod undo;
 use std::collections::HashSet;
 
 pub use self::copy::copy;
-pub use self::merge::merge;
+pub use self::merge::{MergeOptions, merge};
 pub use self::undo::Undo;
 use super::{Content, Current, Difference, Plan, is_users};
 use crate::dns::name::Name;
@@ -27,7 +26,7 @@ use crate::dns::record_type::RecordType;
 use crate::dns::ttl::Ttl;
 use crate::dns::zonefile::{Finding, read_stored, to_text};
 use crate::ids::ProjectId;
-use crate::zone::check::{Remark, text_of};
+use crate::zone::check::Remark;
 use crate::zone::mention::{self, Match, Mention, distinct};
 use crate::zone::ownership::{Editor, Operation, Refusal, Verdict};
 use crate::zone::recordset::Recordset;
@@ -119,13 +118,6 @@ fn rewritten(set: &Recordset, mut substitute: impl FnMut(&Mention) -> Option<Men
 
 fn data_of(kind: RecordType, records: &[String]) -> impl Iterator<Item = RData> {
     records.iter().filter_map(move |text| read_stored(kind, text).ok())
-}
-
-/// The `dmarc1` of a text that starts with `v=DMARC1;`.
-fn version_tag(data: &RData) -> Option<String> {
-    let text = text_of(data)?.to_ascii_lowercase();
-    let value = text.strip_prefix('v')?.trim_start().strip_prefix('=')?.trim_start();
-    value.split([';', ' ']).next().map(str::to_owned)
 }
 
 /// A record's data, or its text if that cannot be read.

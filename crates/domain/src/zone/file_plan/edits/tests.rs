@@ -66,8 +66,12 @@ fn replaced<'a>(current: &'a Current, old: &str, new: &str) -> Plan<'a> {
 /// Also asserts that a second merge changes nothing.
 fn merged(before: &str, snippet: &str) -> String {
     let current = holding(before);
-    let result = after(&current, &merge(&current, None, snippet, false).unwrap());
-    assert_eq!(merge(&holding(&result), None, snippet, false).unwrap().total(), 0, "{result}");
+    let result = after(&current, &merge(&current, None, snippet, MergeOptions::default()).unwrap());
+    assert_eq!(
+        merge(&holding(&result), None, snippet, MergeOptions::default()).unwrap().total(),
+        0,
+        "{result}"
+    );
     result
 }
 
@@ -158,13 +162,32 @@ fn snippet_displaces_only_what_conflicts() {
 }
 
 #[test]
+fn merge_can_add_a_mail_server() {
+    let cases = [
+        ("@ MX 10 a.example.", "@ MX 50 b.example.", "@ MX 10 a.example. | @ MX 50 b.example."),
+        (
+            "@ MX 10 a.example. | @ MX 20 b.example.",
+            "@ MX 50 b.example.",
+            "@ MX 10 a.example. | @ MX 50 b.example.",
+        ),
+        ("@ MX 0 .", "@ MX 50 b.example.", "@ MX 50 b.example."),
+    ];
+    for (before, snippet, expected) in cases {
+        let current = holding(before);
+        let plan = merge(&current, None, snippet, MergeOptions { replace: false, keep_mx: true }).unwrap();
+        assert_eq!(after(&current, &plan), expected);
+        assert_remark(&plan, None, snippet);
+    }
+}
+
+#[test]
 fn merge_warns_of_what_is_lost() {
     #[rustfmt::skip]
     let cases = [
-        ("a AAAA ::1", "a A 192.0.2.1", Some("note: AAAA is deleted")),
+        ("a AAAA ::1", "a A 192.0.2.1", Some("note: AAAA: it is deleted")),
         ("s._domainkey TXT p=AB", "s._domainkey TXT p=CD", Some("warning: loses its present DKIM key")),
         ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2", Some("warning: incoming mail goes")),
-        ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2\n@ MX 1 b.example", None),
+        ("@ MX 0 example.org. | @ A 192.0.2.1", "@ A 192.0.2.2\n@ MX 0 b.example", Some("note: no longer reaches example.org.")),
         ("@ MX 0 a.example.", "@ MX 32767 proof.invalid", Some("warning: incoming mail stops")),
         ("a A 192.0.2.1", "a 77 A 192.0.2.1", Some("note: does not take the given TTL 77")),
         ("", "a 77 A 192.0.2.1\na 88 A 192.0.2.2", Some("note: TTL 88, and has 77")),
@@ -177,7 +200,7 @@ fn merge_warns_of_what_is_lost() {
         (r#"@ TXT "v=spf1 ?a""#, "@ TXT v=spf1 a", Some("note: does not take 'a'")),
         (r#"@ TXT "v=spf1 mx""#, "@ TXT v=spf1 include:a.example", Some("note: lookups is unchecked")),
         (r#"@ TXT "v=spf1 +include:A.example.""#, "@ TXT v=spf1 redirect=a.example", None),
-        ("a TXT x", "a CNAME b", Some("warning: TXT is deleted")),
+        ("a TXT x", "a CNAME b", Some("warning: TXT: it is deleted")),
         ("", "@ CAA 0 issue a.example", Some("warning: only the authorities that it names")),
         ("", "@ CAA 0 issuewild a.example", Some("warning: name letsencrypt.org too")),
         ("", "@ CAA 0 issue letsencrypt.org\n@ CAA 0 issuewild a.example", Some("warning: name letsencrypt.org too")),
@@ -186,17 +209,17 @@ fn merge_warns_of_what_is_lost() {
         ("", r#"@ CAA 0 issue "letsencrypt.org; validationmethods=dns-01""#, Some("note: only the authorities")),
         ("", r#"@ CAA 0 iodef "mailto:caa@example.org""#, Some("note: restricts no authority")),
         ("@ CAA 0 issue b.example", "@ CAA 0 issue a.example", None),
-        ("a CNAME b.example.", "a A 192.0.2.1", Some("note: CNAME is deleted")),
-        ("a CNAME b.example.", "a A 192.0.2.1\na AAAA ::1", Some("note: CNAME is deleted")),
+        ("a CNAME b.example.", "a A 192.0.2.1", Some("note: CNAME: it is deleted")),
+        ("a CNAME b.example.", "a A 192.0.2.1\na AAAA ::1", Some("note: CNAME: it is deleted")),
         ("a CNAME b.example.", "a AAAA ::1", Some("warning: IPv4 clients cannot")),
         ("a ALIAS b.example.", "a AAAA ::1", Some("warning: IPv4 clients cannot")),
-        (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("warning: same v= tag")),
+        (r#"d TXT "v=DMARC1; p=reject""#, r#"d TXT "v=DMARC1; p=none""#, Some("warning: no longer enforced")),
         (r#"d TXT "v=DMARC1; p=none""#, r#"d TXT "v=DMARC1; p=reject""#, Some("note: same v= tag")),
         (r#"d TXT "v=DMARC1; p=reject""#, "d TXT x", None),
         ("", r#"a._report._dmarc TXT "v=DMARC1;""#, None),
         (r#"@ TXT "v=spf1 mx""#, r#"@ TXT "v=spf1 a""#, None),
         (r#"@ MX 1 a.example. | @ TXT "v=spf1 +MX -all""#, "@ MX 1 b", Some("note: now allows b.example.org")),
-        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx -all""#, "@ MX 0 .", Some("note: now allows no server")),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx -all""#, "@ MX 0 .", Some("warning: incoming mail stops")),
         (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a""#, "@ A 192.0.2.2\n@ TXT x", Some("warning: from 192.0.2.1 is no longer")),
         (r#"@ A 192.0.2.1 | @ TXT "v=spf1 a ip4:192.0.2.0/31""#, "@ A 192.0.2.2", Some("note: now allows 192.0.2.2")),
         (r#"@ A 192.0.2.1 | m A 192.0.2.1 | @ MX 1 m.example.org. | @ TXT "v=spf1 a mx""#, "@ A 192.0.2.2", Some("note: now allows")),
@@ -206,10 +229,14 @@ fn merge_warns_of_what_is_lost() {
         ("@ MX 1 a.example. | _mta-sts TXT v=STSv1", "@ MX 5 a.example.", None),
         ("db.lab A 192.0.2.1", "lab NS ns.example.", Some("warning: db.lab.example.org. A")),
         ("ns.lab A 192.0.2.1", "lab NS ns.lab.example.org.", None),
-        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx:c.example""#, "@ MX 1 b", None),
+        (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx:c.example""#, "@ MX 1 b", Some("note: no longer reaches a.example.")),
     ];
     for (before, snippet, warning) in cases {
-        assert_remark(&merge(&holding(before), None, snippet, false).unwrap(), warning, snippet);
+        assert_remark(
+            &merge(&holding(before), None, snippet, MergeOptions::default()).unwrap(),
+            warning,
+            snippet,
+        );
     }
 }
 
@@ -218,14 +245,20 @@ fn merge_compares_a_bounded_number_of_dependent_records() {
     let policies = (0..10_000).map(|number| format!(r#"h{number} TXT "v=spf1 a:web.example.org""#));
     let mut current = holding("web A 192.0.2.1");
     current.sets.extend(policies.flat_map(|policy| holding(&policy).sets));
-    let warned = merge(&current, None, "web A 192.0.2.2", false).unwrap().warnings.total();
+    let warned = merge(&current, None, "web A 192.0.2.2", MergeOptions::default()).unwrap().warnings.total();
     assert!((100..10_000).contains(&warned), "{warned}");
 }
 
 #[test]
 fn replace_lets_the_snippets_policy_and_ttls_win() {
     let current = holding(r#"@ TXT proof | @ TXT "v=spf1 mx ~all" | @ TXT "v=spf1 a" | a A 192.0.2.1"#);
-    let plan = merge(&current, None, "@ TXT v=spf1 -all\na 77 A 192.0.2.1", true).unwrap();
+    let plan = merge(
+        &current,
+        None,
+        "@ TXT v=spf1 -all\na 77 A 192.0.2.1",
+        MergeOptions { replace: true, keep_mx: false },
+    )
+    .unwrap();
     assert_eq!(after(&current, &plan), r#"@ TXT proof | @ TXT "v=spf1 -all" | a A 192.0.2.1"#);
     let ttls = Vec::from_iter(plan.differences.iter().map(|one| one.new.as_ref().unwrap().ttl));
     assert_eq!(ttls, [current.sets[0].ttl, Some(Ttl::from_wire(77))]);
@@ -242,7 +275,7 @@ fn automatic_ttl_gets_one_warning_if_it_is_taken() {
         ("old 1 IN A 192.0.2.2", false, None),
         ("_acme-challenge 1 IN TXT proof", false, None),
     ] {
-        let plan = merge(&current, None, snippet, replace).unwrap();
+        let plan = merge(&current, None, snippet, MergeOptions { replace, keep_mx: false }).unwrap();
         let low = plan.warnings.listed().iter().filter(|warning| warning.message.ends_with("[low_ttl]"));
         assert_eq!(Vec::from_iter(low.map(|warning| warning.line.unwrap())), line.as_slice(), "{snippet}");
     }
@@ -251,7 +284,8 @@ fn automatic_ttl_gets_one_warning_if_it_is_taken() {
 #[test]
 fn hyphenated_name_of_a_zone_with_a_hyphen_is_doubted() {
     let current = named("a-b.example.", "");
-    let plan = merge(&current, None, "@ MX 0 {zone-with-hyphens}.post.example", false).unwrap();
+    let plan =
+        merge(&current, None, "@ MX 0 {zone-with-hyphens}.post.example", MergeOptions::default()).unwrap();
     assert!(warnings(&plan).concat().contains("became a-b-example"));
 }
 
@@ -265,7 +299,11 @@ fn merge_warns_of_a_name_that_is_relative_to_a_parent_domain() {
         ("lab.example.org.", "send TXT x\nmylab TXT x", None),
         ("shop.example.", "shop TXT x", None),
     ] {
-        assert_remark(&merge(&named(zone, ""), None, snippet, false).unwrap(), expected, snippet);
+        assert_remark(
+            &merge(&named(zone, ""), None, snippet, MergeOptions::default()).unwrap(),
+            expected,
+            snippet,
+        );
     }
 }
 
@@ -322,7 +360,7 @@ fn unusable_snippets_are_refused() {
         ("; nothing", None, "no records"),
         ("$GENERATE 0-1000 a$ A 192.0.2.1", None, "more than 1000"),
     ] {
-        let error = merge(&current, None, snippet, false).unwrap_err().remove(0);
+        let error = merge(&current, None, snippet, MergeOptions::default()).unwrap_err().remove(0);
         assert!(error.line == line && error.message.contains(reason), "{snippet}: {error}");
     }
 }
