@@ -1,5 +1,7 @@
 //! Goes through a snippet's lines, and decides for each whether it starts a table, a record, a directive or prose.
 
+mod directives;
+
 use super::cells::{self, Entry};
 use super::fields::{Fields, Found};
 use super::header::{Header, Titles};
@@ -9,10 +11,8 @@ use super::row::{Completed, Row};
 use super::titles::{self, Column};
 use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, words};
 use crate::dns::name::Name;
-use crate::dns::rdata::{complete_name, parse_seconds};
 use crate::dns::record_type::RecordType;
-use crate::dns::ttl::Ttl;
-use crate::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, Reader, excerpt, to_text};
+use crate::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, excerpt};
 
 /// The lines that one row may take, and from which the content of columns is judged.
 const LOOKAHEAD: usize = 64;
@@ -357,46 +357,6 @@ impl<'a> Reading<'a> {
         self.context.last_written_owner = Some(record.fields.name.clone());
         self.context.follows_table_row = record.is_from_table;
         self.context.last_ttl = record.ttl.filter(|_| !record.is_from_table);
-    }
-
-    fn directive(&mut self, text: &str, number: u32) -> Result<(), String> {
-        self.context.is_zone_file = true;
-        let mut words = text.split_whitespace();
-        let name = words.next().unwrap_or_default().to_ascii_uppercase();
-        match (name.as_str(), words.next(), words.next()) {
-            ("$ORIGIN", Some(origin), None) => {
-                let origin = complete_name(origin, Some(self.context.origin()));
-                self.context.origin = Some(origin.map_err(|error| error.to_string())?);
-                self.context.last_written_owner = None;
-            }
-            ("$TTL", Some(ttl), None) => {
-                let ttl = parse_seconds(ttl).and_then(|seconds| Ttl::try_from(seconds).ok());
-                self.context.default_ttl = Some(ttl.ok_or("$TTL takes seconds, or units as in 1h")?);
-            }
-            _ => return self.generate(text, number),
-        }
-        Ok(())
-    }
-
-    /// The reader of zone files expands `$GENERATE`, and refuses `$INCLUDE` and what is malformed.
-    fn generate(&mut self, text: &str, number: u32) -> Result<(), String> {
-        let mut reader = Reader::new(Some(self.context.origin()));
-        while !self.is_too_large()
-            && let Some(record) = reader.next(text).map_err(|error| error.problem.to_string())?
-        {
-            let row = Row {
-                owner: record.name.to_string(),
-                ttl: record.ttl,
-                kind: record.data.record_type(),
-                value: to_text(&record.data),
-                is_from_table: false,
-            };
-            self.bytes += text.len().max(row.owner.len() + row.value.len());
-            let record = row.complete_expanded(&self.context)?;
-            self.context.last_ttl = record.ttl;
-            self.records.push((number, record));
-        }
-        Ok(())
     }
 }
 
