@@ -27,6 +27,12 @@ pub(super) fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with(';') && !has_type
 }
 
+/// The text of a heading or a comment that starts with `#`. It may be empty or a rule. `#www` may be a name.
+pub(super) fn after_hashes(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix('#')?.trim_start_matches('#');
+    rest.strip_prefix(' ').or_else(|| cells::is_decoration(rest).then_some(rest))
+}
+
 /// `None` if no separator stands between the line's first fields, or if it may be a line of a zone file.
 pub(super) fn with_cells(line: &str, context: &Context<'_>) -> Option<Result<Completed, String>> {
     let cells = [',', ';', '|', '\t'].into_iter().find_map(|separator| plain_cells(line, separator))?;

@@ -220,8 +220,10 @@ impl<'a> Reading<'a> {
             Err("quotes or parentheses do not match".into())
         };
         if let Some(prose) = self.prose(lines, record.is_ok()) {
-            self.take_heading(prose, number);
-            self.notes.add(Some(number), format!("'{}' is no record, and is ignored", excerpt(prose)));
+            if !cells::is_decoration(prose) {
+                self.take_heading(prose, number);
+                self.notes.add(Some(number), format!("'{}' is no record, and is ignored", excerpt(prose)));
+            }
             // The lines that an open parenthesis has joined are read again.
             self.bytes += entry.raw.len().saturating_sub(first.len());
             self.skipped += 1;
@@ -266,9 +268,7 @@ impl<'a> Reading<'a> {
     fn prose<'t>(&self, lines: &[&'t str], is_valid: bool) -> Option<&'t str> {
         let (first, below) = lines.split_first()?;
         let text = first.trim_matches(|c: char| c.is_whitespace() || cells::SEPARATORS.contains(&c));
-        if let Some(heading) =
-            text.strip_prefix('#').and_then(|rest| rest.trim_start_matches('#').strip_prefix(' '))
-        {
+        if let Some(heading) = line::after_hashes(text) {
             return Some(heading);
         }
         // CSV may quote a title.

@@ -86,6 +86,7 @@ pub(super) const TAKEN: &[(&str, &str)] = &[
     ("DNS records for example.org,, | Exported,2031-01-02, | ,, | Type,Name,Value | A,@,192.0.2.4 | Changes take an hour.", "@ A 192.0.2.4"),
     ("DMARC TXT record | _dmarc TXT v=DMARC1; p=none | TXT record for SPF | ## Web | www A 192.0.2.4", r#"_dmarc TXT "v=DMARC1; p=none" | www A 192.0.2.4"#),
     ("Shop CNAME site | CNAME Record www shop | host→CNAME target | Type→Name→Value | A→@→192.0.2.4", "Shop CNAME site.example.org. | www CNAME shop.example.org. | host CNAME target.example.org. | @ A 192.0.2.4"),
+    ("# | # Mail | ######## | #------- | @ IN MX 10 post.example. | #", "@ MX 10 post.example."),
     ("# Name   Type   Value | @   IN MX 10   post.example.", "@ MX 10 post.example."),
     ("  www A 192.0.2.4 |     AAAA 2001:db8::4 |   7301942 CNAME proof.example.", "www A 192.0.2.4 | www AAAA 2001:db8::4 | 7301942 CNAME proof.example."),
     ("→TXT→@→proof=1 | →A→www→192.0.2.4", r#"@ TXT "proof=1" | www A 192.0.2.4"#),
