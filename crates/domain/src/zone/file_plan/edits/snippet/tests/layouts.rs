@@ -39,6 +39,9 @@ pub(super) const TAKEN: &[(&str, &str)] = &[
     (r#"CAA→@→0 issue "ca.example"→300"#, r#"@ 300 CAA 0 issue "ca.example""#),
     // A class shows that the lines are no rows.
     ("www→IN→A→192.0.2.5 | →AAAA→2001:db8::5", "www A 192.0.2.5 | www AAAA 2001:db8::5"),
+    // Origins that may look like a mistake.
+    ("$ORIGIN example.org.example.org. | www A 192.0.2.4", "www.example.org A 192.0.2.4"),
+    ("$ORIGIN . | $ORIGIN example.org | www A 192.0.2.4", "www A 192.0.2.4"),
     // Lines in a page of instructions.
     ("A @ 192.0.2.4 | A mx 192.0.2.5", "@ A 192.0.2.4 | mx A 192.0.2.5"),
     ("example.org MX 1 in.post.example", "@ MX 1 in.post.example."),
@@ -145,6 +148,8 @@ pub(super) const REFUSED: &[(&str, &str)] = &[
     ("@ TXT v=spf1 redirect={zone}", "includes itself"),
     ("ci.lab A 192.0.2.4 | build CNAME ci.lab", "write ci.lab. or ci.lab.example.org."),
     ("$ORIGIN {zone}. | @ MX 1 post.example", "lacks its final dot"),
+    ("$ORIGIN example.org | www A 192.0.2.4", "write example.org. or, if you mean it, example.org.example.org."),
+    ("$ORIGIN lab | $ORIGIN Shop.{zone} | www A 192.0.2.4", "doubles the zone's name"),
     ("$INCLUDE other", "not allowed"),
     // Columns.
     ("Type→Host→Name→Value | A→a→b→192.0.2.4", "'Host' and 'Name' may both hold the name"),
