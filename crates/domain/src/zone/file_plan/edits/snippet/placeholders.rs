@@ -36,6 +36,11 @@ pub(super) fn check_name(name: &str, domain: &str) -> Result<(), String> {
     check_domain(name, domain)
 }
 
+/// Whether a whole name is what instructions call the customer's domain.
+pub(super) fn is_domain(name: &str) -> bool {
+    is_among(&name.replace('-', ""), &DOMAINS)
+}
+
 /// Checks a text as it is written. One with a backslash is taken as it is, so that any text can be pasted.
 pub(super) fn check_text(text: &str, domain: &str) -> Result<(), String> {
     if text.contains('\\') {

@@ -7,7 +7,7 @@ use super::fields::{Fields, Found};
 use super::header::{Header, Titles};
 use super::ignored::{self, Mark, Objection};
 use super::labels::{self, Labelled};
-use super::row::{Completed, Row};
+use super::row::{Completed, Row, empty_name_doubt};
 use super::titles::{self, Column};
 use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, words};
 use crate::dns::name::Name;
@@ -189,6 +189,7 @@ impl<'a> Reading<'a> {
         if self.correction(number).is_none() {
             self.note_all(number, notes);
             self.warnings.extend(warnings.into_iter().map(|warning| (number, warning)));
+            self.check_name(&record, number);
             self.nameless.extend((assumes_apex && record.is_ok()).then_some(number));
             let current = current.filter(|_| record.is_ok() && self.current_heading.is_none());
             self.current.extend(current.map(|cell| (number, excerpt(&cell))));
@@ -230,11 +231,24 @@ impl<'a> Reading<'a> {
             return 1;
         }
         self.heading = None;
+        let has_cells = first.contains('\t') || record.as_ref().is_ok_and(|record| record.is_from_table);
+        if has_cells && !self.context.is_zone_file && self.correction(number).is_none() {
+            self.check_name(&record, number);
+        }
         let record = record.map_err(|error| self.reason(first).map_or(error, str::to_owned));
         let fields =
             record.as_ref().map_or_else(|_| Fields::roughly(entry.raw), |record| record.fields.clone());
         self.add(number, fields, record);
         used
+    }
+
+    /// Warns of a name cell that may mean an empty name, but is not refused: a word of an unknown language, or a
+    /// known word in a row that is also a valid line of a zone file.
+    fn check_name(&mut self, record: &Result<Completed, String>, number: u32) {
+        let Ok(Completed { fields: Fields { name, .. }, .. }) = record else { return };
+        if words::may_mean_apex(name) || !name.is_ascii() && !name.contains('.') {
+            self.warnings.push((number, empty_name_doubt(name)));
+        }
     }
 
     /// Remembers what a heading or a sentence says about the rows below it.

@@ -1,8 +1,8 @@
 //! Completes and validates one record with the functions of `record add`, and refuses what only a merge would break.
 
-use super::cells::{self, is_among, unquoted};
+use super::cells::{self, unquoted};
 use super::fields::Fields;
-use super::{Context, placeholders};
+use super::{Context, placeholders, words};
 use crate::dns::hostname::parse_owner;
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
@@ -13,9 +13,6 @@ use crate::zone::check::{Code, spf, text_of};
 use crate::zone::record_rules::{check_record, is_text, target_field};
 use crate::zone::recordset_rules::{check_creatable, check_owner};
 use crate::zone::typed;
-
-/// What instructions write in a table's name column if they mean the zone.
-const WORDS_FOR_APEX: [&str; 6] = ["blank", "empty", "none", "root", "apex", "n/a"];
 
 /// The parts of a record, as they would be typed for `record add`.
 pub(super) struct Row {
@@ -97,10 +94,18 @@ impl Row {
             quoted if quoted.starts_with('"') => unquoted(quoted).replace(' ', "\\032"),
             owner => owner.to_owned(),
         };
-        if self.is_from_table && (is_among(&owner, &WORDS_FOR_APEX) || owner.contains([' ', '('])) {
+        if self.is_from_table && owner.contains([' ', '(']) {
             return Err(format!("'{}' seems to describe a name; {ADVICE}", excerpt(&owner)));
         }
-        placeholders::check_name(&owner, context.domain())?;
+        if self.is_from_table && words::may_mean_apex(&owner) {
+            return Err(empty_name_doubt(&owner));
+        }
+        // The zone's name after a word does not make that word a placeholder for a domain.
+        let relative = owner.trim_end_matches('.').strip_suffix(&format!(".{}", context.domain()));
+        let is_insisted = relative.is_some_and(placeholders::is_domain);
+        if !is_insisted {
+            placeholders::check_name(&owner, context.domain())?;
+        }
         let owner = typed::owner(&owner, Some(kind), context.origin().as_str())?;
         let name = parse_owner(&owner, "name").map_err(|error| error.explain())?;
         if !name.is_within(zone) {
@@ -137,6 +142,14 @@ impl Row {
         let value = typed::record(kind, &self.value, origin.as_str()).map_err(|error| error.to_string())?;
         Ok((check_record(kind, Some(name), &value)?, in_file))
     }
+}
+
+/// The refusal or the warning for a name that may stand for an empty cell.
+pub(super) fn empty_name_doubt(name: &str) -> String {
+    let name = excerpt(name);
+    format!(
+        "'{name}' may be a word for an empty name; write @ for the zone itself, or {name}.{{zone}} for that name"
+    )
 }
 
 /// Refuses a text that would spoil or replace a working policy.

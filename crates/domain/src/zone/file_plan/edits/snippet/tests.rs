@@ -75,6 +75,10 @@ fn doubtful_row_is_taken_with_a_warning() {
         ("Delete any other records. | Type→Name→Value | A→@→192.0.2.4", Some("may ask to delete")),
         ("Type→Name→Value→Note | A→@→192.0.2.4→192.0.2.5", Some("may be the data")),
         ("Name→Type→Value | mg→MX→10 post.example | →TXT→v=spf1 -all", Some("is read as the zone")),
+        ("Type→Name→Value | MX→留空→10 post.example", Some("a word for an empty name")),
+        ("leer→MX→10→post.example", Some("a word for an empty name")),
+        ("Type→Name→Value | A→büro.{zone}→192.0.2.4", None),
+        ("büro A 192.0.2.4 | root→IN→A→192.0.2.4", None),
         ("Type→Name→Value→Current value→Actions | A→@→192.0.2.4→192.0.2.5→Edit Delete", None),
         (
             "TXT @ site-verification=Ab_key-4f9 | a TXT \"to be continued...\" | username CNAME yourls.example",

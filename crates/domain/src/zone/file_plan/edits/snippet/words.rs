@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use super::cells::{WORDS_FOR_RECORD, is_among};
+use super::cells::{WORDS_FOR_RECORD, is_among, is_blank};
+use super::placeholders;
+use super::titles::Column;
 use crate::dns::record_type::RecordType;
 
 const PUNCTUATION: [char; 11] = ['.', ',', ':', ';', '!', '?', '(', ')', '*', '`', '\''];
@@ -17,8 +19,8 @@ const END_OF_KEY: &str = "IDAQAB";
 pub(super) const MAX_HEAD_WORDS: usize = 4;
 const CONJUNCTIONS: [&str; 11] = ["and", "or", "for", "the", "your", "+", "&", "und", "für", "et", "pour"];
 #[rustfmt::skip]
-const WORDS_FOR_APEX: [&str; 12] =
-    ["@", "blank", "empty", "root", "apex", "leer", "vide", "blanco", "branco", "vuoto", "leeg", "puste"];
+const WORDS_FOR_APEX: [&str; 13] =
+    ["@", "blank", "empty", "none", "root", "apex", "leer", "vide", "blanco", "branco", "vuoto", "leeg", "puste"];
 /// The other words of phrases such as `Leave blank or use @`.
 #[rustfmt::skip]
 const WORDS_AROUND_APEX: [&str; 23] = [
@@ -131,6 +133,15 @@ pub(super) fn describes_apex(cell: &str) -> bool {
     cell.contains([' ', '(', '[', '/'])
         && words.iter().any(|word| is_among(word, &WORDS_FOR_APEX))
         && words.iter().all(|word| is_among(word, &WORDS_FOR_APEX) || is_among(word, &WORDS_AROUND_APEX))
+}
+
+/// Whether a name of one word may stand for an empty cell or for the zone, as `empty` and `Domain` do.
+pub(super) fn may_mean_apex(name: &str) -> bool {
+    // `NA` is `N/A` without its slash, but `na` is an ordinary name.
+    let is_empty = is_blank(name) || name == "NA" || is_among(name, &WORDS_FOR_APEX);
+    let is_domain =
+        Column::titled(name) == Column::Domain && !name.contains('-') || placeholders::is_domain(name);
+    !matches!(name, "" | "@") && !name.contains(['.', '_']) && (is_empty || is_domain)
 }
 
 /// Whether a name is the zone's name `domain` or ends in it.
