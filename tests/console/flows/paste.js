@@ -104,6 +104,18 @@ export function pasteTests() {
     await shows(review(page), 'tick “Replace the SPF policy and the TTLs”');
   }));
 
+  test('a line without a name keeps the name of a faulty line that is left out', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'first A 192.0.2.4\nsecond A 192.0.2.400\n  AAAA 2001:db8::5' });
+    await line(page, 2).getByLabel('Leave out').check();
+    await shows(page, '3 rows, none with errors');
+    assert.equal(await line(page, 3).getByLabel('Name').inputValue(), 'second');
+    await click(page, 'Review');
+    await click(page, 'Apply to 1 zone');
+    await server.resolves('second.a.example', 'AAAA', '2001:db8::5');
+    assert.deepEqual(await server.dig('first.a.example', 'AAAA'), []);
+  }));
+
   test('a change of the text drops the corrections of its rows', () => open(server, path, async (page) => {
     await click(page, 'Paste records');
     await enter(page, { Records: 'one A 192.0.2.400' });

@@ -94,6 +94,8 @@ struct Context<'a> {
     last_owner: Option<Name>,
     /// That name as it was written, unless `$ORIGIN` has changed since.
     last_written_owner: Option<String>,
+    /// A faulty line came after that name, and its own name cannot be told.
+    is_owner_unknown: bool,
     /// The indentation of the last line that had a name after it.
     indentation: String,
     /// The last record was in a form that a zone file does not have.
@@ -210,6 +212,7 @@ impl<'a> Context<'a> {
             last_ttl: None,
             last_owner: None,
             last_written_owner: None,
+            is_owner_unknown: false,
             indentation: String::new(),
             follows_table_row: false,
             is_zone_file: false,

@@ -4,8 +4,10 @@ use super::cells::{self, Entry, first_word, is_among};
 use super::row::{Completed, Row};
 use super::words::{self, MAX_HEAD_WORDS};
 use super::{Context, value};
+use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
 use crate::zone::record_rules::is_text;
+use crate::zone::typed;
 
 const EXPECTED: &str = "write NAME [TTL] TYPE VALUE, or copy the table with its header row";
 const CLASSES: [&str; 2] = ["IN", "CLASS1"];
@@ -73,6 +75,34 @@ pub(super) fn with_spaces(entry: &Entry<'_>, context: &mut Context<'_>) -> Resul
     let record = read(&unindented, context, false)?;
     indentation.clone_into(&mut context.indentation);
     Ok(record)
+}
+
+/// Passes the name of a faulty line on to the lines that omit it, so that they keep it if this one is left out.
+pub(super) fn follow_faulty(entry: &Entry<'_>, context: &mut Context<'_>) {
+    let code = entry.code.trim_start();
+    let indentation = entry.raw.strip_suffix(entry.raw.trim_start()).unwrap_or_default();
+    if !indentation.is_empty() && indentation != context.indentation && !starts_with_name(code, context) {
+        return;
+    }
+    let (first, rest) = first_word(code);
+    let is_like_type = |word: &str| {
+        word.starts_with(|c: char| c.is_ascii_uppercase()) && !word.contains(|c: char| c.is_lowercase())
+    };
+    let (second, _) = first_word(rest);
+    // The fault may be a misspelt type, after the name or in its place.
+    let is_name = if after_owner(first, rest).is_some() {
+        RecordType::from_uppercase(first).is_none()
+    } else {
+        !is_like_type(first) && (is_like_type(second) || cells::ttl(second).is_some())
+    };
+    let whole = typed::owner(&context.expand(first), None, context.origin().as_str());
+    let name = whole.ok().and_then(|whole| Name::parse(&whole).ok()).filter(|_| is_name);
+    context.is_owner_unknown = name.is_none();
+    if name.is_some() {
+        context.last_owner = name;
+        context.last_written_owner = Some(first.to_owned());
+        context.follows_table_row = false;
+    }
 }
 
 /// Whether an indented line has a name of its own, first or after its type.
@@ -155,6 +185,9 @@ fn type_first<'a>(first: &str, rest: &'a str) -> Option<Head<'a>> {
 
 /// A zone file omits the name of the line before, and a table omits that of the zone.
 fn omitted_owner(line: &str, context: &Context<'_>) -> Result<String, String> {
+    if context.is_owner_unknown {
+        return Err("the line has no name, and that of the faulty line above is unclear; add the name".into());
+    }
     let cells = line.trim_start_matches(' ').strip_prefix('\t').and_then(|rest| rest.split_once('\t'));
     let may_be_table = !context.is_zone_file && cells.is_some_and(|(second, _)| !second.is_empty());
     match &context.last_owner {

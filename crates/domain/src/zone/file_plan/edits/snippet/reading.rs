@@ -195,6 +195,7 @@ impl<'a> Reading<'a> {
             self.current.extend(current.map(|cell| (number, excerpt(&cell))));
         }
         self.has_new |= is_new;
+        self.context.is_owner_unknown = record.is_err();
         self.add(number, fields, record);
         Some(used)
     }
@@ -234,6 +235,9 @@ impl<'a> Reading<'a> {
         let has_cells = first.contains('\t') || record.as_ref().is_ok_and(|record| record.is_from_table);
         if has_cells && !self.context.is_zone_file && self.correction(number).is_none() {
             self.check_name(&record, number);
+        }
+        if record.is_err() {
+            line::follow_faulty(&entry, &mut self.context);
         }
         let record = record.map_err(|error| self.reason(first).map_or(error, str::to_owned));
         let fields =
@@ -369,6 +373,7 @@ impl<'a> Reading<'a> {
     fn follow(&mut self, record: &Completed) {
         self.context.last_owner = Some(record.name.clone());
         self.context.last_written_owner = Some(record.fields.name.clone());
+        self.context.is_owner_unknown = false;
         self.context.follows_table_row = record.is_from_table;
         self.context.last_ttl = record.ttl.filter(|_| !record.is_from_table);
     }

@@ -156,6 +156,27 @@ fn rows_are_returned_as_written_and_can_be_corrected() {
 }
 
 #[test]
+fn line_without_a_name_keeps_that_of_a_faulty_line_that_is_left_out() {
+    let corrections = [Correction { line: 2, fields: None }];
+    for (faulty, expected) in [
+        ("www A 192.0.2.400", Some("www")),
+        ("www.{zone}. 60 IN AX 192.0.2.5", Some("www")),
+        ("www TXT \"open", Some("www")),
+        ("  A 192.0.2.400", Some("shop")),
+        ("A www 192.0.2.400", None),
+        ("www 192.0.2.5", None),
+    ] {
+        let text = text(&format!("shop A 192.0.2.4 | {faulty} |   AAAA 2001:db8::5"));
+        let input = Input { corrections: &corrections, ..Input::from(&text) };
+        let read = read_in(APEX, input, &mut Findings::default()).map(in_order);
+        match expected {
+            Some(name) => assert_eq!(printed(&read.unwrap()[1]), format!("{name} AAAA 2001:db8::5")),
+            None => assert!(read.unwrap_err()[0].message.contains("the faulty line above"), "{faulty}"),
+        }
+    }
+}
+
+#[test]
 fn value_for_one_domain_is_doubted_in_others() {
     // Whether it warns in this zone alone, and whether it warns if other zones get it too.
     for (zone, line, expected) in [
