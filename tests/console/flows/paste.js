@@ -116,6 +116,26 @@ export function pasteTests() {
     assert.deepEqual(await server.dig('first.a.example', 'AAAA'), []);
   }));
 
+  test('the text and its corrections are kept if the server is away', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'kept A 192.0.2.400' });
+    await enter(line(page, 1), { Value: '192.0.2.4' });
+    await shows(page, '1 row, none with errors');
+    await click(page, 'Review');
+    await shows(review(page), '1 zone planned');
+    await page.route('**/v2/**', (route) => route.abort('connectionrefused'));
+    await click(page, 'Apply to 1 zone');
+    await review(page).getByRole('button', { name: 'Plan again' }).waitFor();
+    await click(review(page), 'Cancel');
+    assert.equal(await records(page).inputValue(), 'kept A 192.0.2.400');
+    assert.equal(await line(page, 1).getByLabel('Value').inputValue(), '192.0.2.4');
+
+    await page.unroute('**/v2/**');
+    await click(page, 'Review');
+    await click(page, 'Apply to 1 zone');
+    await server.resolves('kept.a.example', 'A', '192.0.2.4');
+  }));
+
   test('a change of the text drops the corrections of its rows', () => open(server, path, async (page) => {
     await click(page, 'Paste records');
     await enter(page, { Records: 'one A 192.0.2.400' });

@@ -238,6 +238,8 @@ export function reviewPlans(given) {
       const [failed, skipped] = [having('Failed').length, having('Planned').length];
       toast(`${count(having('Applied').length, 'zone')} applied, ${failed} failed, ${skipped} skipped`, failed + skipped > 0 ? 'bad' : '');
     }
+    // The form below keeps its input if nothing has changed. A failed copy may still have created its zone.
+    if (having('Applied').length === 0 && !review.newZone) return;
     review.applied();
   }), 'wide');
   planAll();
