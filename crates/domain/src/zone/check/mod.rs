@@ -42,7 +42,7 @@ use std::net::IpAddr;
 pub use self::excerpt::{Excerpt, Stored};
 pub(super) use self::mail::{is_dkim_key, text_of, version_tag};
 pub use self::records::is_reverse;
-pub(super) use self::records::named_host;
+pub(super) use self::records::{CAA_TAGS, named_host};
 pub(crate) use self::remark::Remark;
 pub(crate) use self::targets::Contents;
 pub(super) use self::targets::{ends_in_common_tld, has_label};

@@ -17,7 +17,7 @@ const POWERDNS_ALIAS: RecordType = RecordType::Other(65401);
 /// RFC 6895, section 3.1.
 const PRIVATE_TYPES: RangeInclusive<u16> = 65_280..=65_534;
 /// IANA's registry of CAA properties, without the reserved ones.
-const CAA_TAGS: [&str; 7] =
+pub(in crate::zone) const CAA_TAGS: [&str; 7] =
     ["issue", "issuewild", "iodef", "issuemail", "issuevmc", "contactemail", "contactphone"];
 /// A lower TTL on NS, MX or DS records lets no cache bridge an outage.
 pub(super) const MIN_INFRASTRUCTURE_TTL: u32 = 30;

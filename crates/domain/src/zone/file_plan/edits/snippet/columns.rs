@@ -10,6 +10,7 @@ use super::titles::{self, Column};
 use super::words;
 use crate::dns::record_type::RecordType;
 use crate::dns::zonefile::excerpt;
+use crate::zone::check::CAA_TAGS;
 
 const MINUTE: u32 = 60;
 /// The titles are read again for each row, so their length bounds that work.
@@ -115,6 +116,7 @@ impl Columns {
             |at: usize| !is_titled || sample.titles.get(at).is_some_and(|title| !title.is_empty());
         self.assign(Column::Type, sample, |at| sample.cells(at).all(|cell| cells::kind(cell).is_some()));
         self.assign(Column::Value, sample, |at| sample.has_values(at));
+        self.assign_parts_of_caa(sample);
         let value = self.position(Column::Value);
         self.assign(Column::Name, sample, |at| value.is_some_and(|value| at < value) && sample.has_names(at));
         if self.position(Column::Name).is_none()
@@ -134,6 +136,25 @@ impl Columns {
             cell(at).parse::<u32>().is_ok_and(|number| has_ttl || number < MINUTE)
         };
         self.assign(Column::Priority, sample, |at| sample.rows.iter().all(|row| fits(row, at)));
+    }
+
+    /// Finds the columns with the tag and the flags of CAA, if the value lacks those parts.
+    fn assign_parts_of_caa(&mut self, sample: &Sample<'_>) {
+        let Some(value) = self.position(Column::Value) else { return };
+        let kind = self.position(Column::Type);
+        let fits = |row: &Vec<String>, at: usize| {
+            let cell = |at: usize| row.get(at).map_or("", String::as_str);
+            let is_caa = kind.is_none_or(|kind| cells::kind(cell(kind)) == Some(RecordType::Caa));
+            let has_tag = cell(value).split(' ').any(|word| is_among(word, &CAA_TAGS));
+            is_blank(cell(at)) || is_caa && !has_tag && is_among(cell(at), &CAA_TAGS)
+        };
+        self.assign(Column::Tag, sample, |at| sample.rows.iter().all(|row| fits(row, at)));
+        if self.roles.contains(&Column::Tag) {
+            // Only the critical bit is defined, so another number is more likely a counter.
+            self.assign(Column::Flags, sample, |at| {
+                sample.filled(at).all(|cell| matches!(cell, "0" | "128"))
+            });
+        }
     }
 
     /// Gives a role that no column has to the only unknown column that fits it.

@@ -68,6 +68,7 @@ impl Found {
             [Column::Name, Column::Domain, Column::Type, Column::Ttl, Column::Value].map(&mut cell);
         let mut numbers = Vec::from([Column::Priority, Column::Weight, Column::Port].map(&mut cell));
         let mut service = Vec::from([Column::Service, Column::Protocol].map(&mut cell));
+        let [flags, tag] = [Column::Flags, Column::Tag].map(&mut cell);
         numbers.retain(|number| !number.is_empty());
         service.retain(|label| !label.is_empty());
         if value.is_empty() {
@@ -77,8 +78,9 @@ impl Found {
         found.fields = Fields { name, kind, ttl, value };
         found.add_numbers(numbers);
         if columns.position(Column::Type).is_none() {
-            found.infer_type(columns.named_type);
+            found.infer_type(if tag.is_empty() { columns.named_type } else { Some(RecordType::Caa) });
         }
+        found.add_flags_and_tag(&flags, &tag);
         if columns.position(Column::Name).is_none() {
             found.infer_name(service.join(".").contains('.'));
         }
@@ -163,6 +165,24 @@ impl Found {
             _ => parts.push(value.clone()),
         }
         self.fields.value = parts.join(" ");
+    }
+
+    fn add_flags_and_tag(&mut self, flags: &str, tag: &str) {
+        // Some exports have a 0 in every row.
+        if tag.is_empty() && matches!(flags, "" | "0") {
+            return;
+        }
+        if let Some(kind) = self.kind().filter(|kind| *kind != RecordType::Caa) {
+            return self.doubt(format!("{kind} has no flags or tag; leave those cells empty"));
+        }
+        if flags.is_empty() || tag.is_empty() {
+            self.doubt(
+                "the row lacks its flags or its tag; write the value as in 0 issue \"ca.example\"".into(),
+            );
+        }
+        let value = &self.fields.value;
+        let quote = if value.contains('"') { "" } else { "\"" };
+        self.fields.value = format!("{flags} {tag} {quote}{value}{quote}").trim_start().to_owned();
     }
 
     fn infer_type(&mut self, named: Option<RecordType>) {

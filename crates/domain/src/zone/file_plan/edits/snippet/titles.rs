@@ -19,6 +19,10 @@ pub(super) enum Column {
     Port,
     Service,
     Protocol,
+    /// The flags of CAA. No title gives this role.
+    Flags,
+    /// The tag of CAA. No title gives this role.
+    Tag,
     /// It is no part of the record.
     Remark,
     Unknown,

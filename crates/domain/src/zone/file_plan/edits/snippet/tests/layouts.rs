@@ -56,6 +56,9 @@ pub(super) const TAKEN: &[(&str, &str)] = &[
     ("Domain→Subdomain→Type→Target | example.org→shop→CNAME→site.example", "shop CNAME site.example."),
     ("Domain→TTL→Eintrag→Priorität→Ziel | leer lassen→1 Stunde→MX→5→post.example.", "@ 3600 MX 5 post.example."),
     ("Nimi→Kesto→Tyyppi→Sija→Arvo | @→3600→MX→10→post.example | _dmarc→300→TXT→→v=DMARC1; p=none", r#"@ 3600 MX 10 post.example. | _dmarc 300 TXT "v=DMARC1; p=none""#),
+    ("Type→Name→Criticality→Tag→Value | CAA→@→0→issue→ca.example; a=b | CAA→@→128→iodef→\"mailto:a@a.example\" | A→www→-→-→192.0.2.4", r#"@ CAA 0 issue "ca.example; a=b" | @ CAA 128 iodef "mailto:a@a.example" | www A 192.0.2.4"#),
+    ("Name,Flag,Property,Value | @,0,issuewild,ca.example", r#"@ CAA 0 issuewild "ca.example""#),
+    (r#"Type→Name→Tag→Value | CAA→@→issue→0 issue "ca.example""#, r#"@ CAA 0 issue "ca.example""#),
     // Tables that lack a column.
     ("Host→Priority→Mail server | @→10→post.example", "@ MX 10 post.example."),
     ("Priority→Server | 10→a.post.example | 20→b.post.example", "@ MX 10 a.post.example. | @ MX 20 b.post.example."),
@@ -175,6 +178,7 @@ pub(super) const REFUSED: &[(&str, &str)] = &[
     ("Name→IP→IPv6 | www→192.0.2.4→2001:db8::4", "'IPv6' may hold further values"),
     ("¦ Type ¦ Name ¦ Value ¦ Note ¦ | ¦ TXT ¦ n ¦ a¦b ¦ ¦", "quote a value with bars"),
     ("Name→Value | n→2031 edition", "no type is given"),
+    ("Row→Type→Name→Tag→Value | 1→CAA→@→issue→ca.example", "lacks its flags or its tag"),
     // Cells.
     ("Type→Name→Value | A→@→192.0.2.4 <br> 192.0.2.5", "the value has several lines"),
     ("Type→Name→Value | TXT→k._domainkey→p=QUJD <br> REVG", "the value has several lines"),
