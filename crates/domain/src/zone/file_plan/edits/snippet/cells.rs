@@ -203,6 +203,14 @@ pub(super) fn ttl_with_remark(cell: &str) -> Option<Option<Ttl>> {
     ttl(split_remark(cell).0)
 }
 
+/// Gives a bare number the unit that its column's title names, as `TTL (minutes)` does.
+pub(super) fn with_unit_of(title: &str, ttl: String) -> String {
+    let (_, remark) = split_remark(title);
+    let with_unit = format!("{ttl} {}", remark.trim_start_matches("in "));
+    let is_bare = ttl.parse::<u32>().is_ok() && !remark.is_empty();
+    if is_bare && self::ttl(&with_unit).is_some() { with_unit } else { ttl }
+}
+
 /// Reads `3600`, `1h` or `1 hour`. The inner `None` is for a word such as `Auto`.
 pub(super) fn ttl(cell: &str) -> Option<Option<Ttl>> {
     if cell.split('/').all(|word| is_among(word.trim(), &DEFAULT_TTLS)) {

@@ -75,6 +75,8 @@ impl Found {
             found.doubt("the row has no value".into());
         }
         let name = if words::describes_apex(&name) { "@".into() } else { name };
+        let ttl_title = columns.position(Column::Ttl).and_then(|at| columns.titles.get(at));
+        let ttl = cells::with_unit_of(ttl_title.map_or("", String::as_str), ttl);
         found.fields = Fields { name, kind, ttl, value };
         found.add_numbers(numbers);
         if columns.position(Column::Type).is_none() {

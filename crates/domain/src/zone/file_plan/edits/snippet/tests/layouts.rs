@@ -18,6 +18,8 @@ pub(super) const TAKEN: &[(&str, &str)] = &[
     ("→Hostname→Type→Value | Bounces→back→CNAME→post.example", "back CNAME post.example."),
     ("Type   Name   Value            TTL | TXT    @      v=spf1 mx -all   1 hour", r#"@ 3600 TXT "v=spf1 mx -all""#),
     ("Type→Name→Value | A→a→192.0.2.4 |  | Value→Name→Type | two words→b→TXT", r#"a A 192.0.2.4 | b TXT "two words""#),
+    ("Type→Name→Value→TTL (minutes) | A→a→192.0.2.4→30 | A→b→192.0.2.4→1h", "a 1800 A 192.0.2.4 | b 3600 A 192.0.2.4"),
+    ("Type→Name→Value→TTL (min. 60) | A→a→192.0.2.4→300", "a 300 A 192.0.2.4"),
     // Downloads as CSV.
     ("\u{feff}Type,Name,Value | CNAME,k1._domainkey.example.org,k1.keys.example", "k1._domainkey CNAME k1.keys.example."),
     (r#""Name","Type","Value" | "example.org.","TXT","""v=spf1 mx ~all""""#, r#"@ TXT "v=spf1 mx ~all""#),
