@@ -104,6 +104,34 @@ fn merge_returns_its_rows_and_takes_corrections() {
     });
 }
 
+#[test]
+fn merge_returns_unrecognized_cells_and_takes_their_columns() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let plans = format!("/v2/zones/{}/plans", world.api().create_zone("example.org.").await?.id);
+        let snippet = "Type;Name;Before;After\nA;www;192.0.2.1;192.0.2.2";
+        let plan = world.api().post(&plans, json!({"merge": {"snippet": snippet}})).await.is(200);
+        assert_eq!(plan["changeset"], Value::Null);
+        assert_eq!(
+            plan["pasted"]["table"],
+            json!({
+                "titles": ["Type", "Name", "Before", "After"],
+                "columns": ["type", "name", null, null],
+                "rows": [{"line": 2, "cells": ["A", "www", "192.0.2.1", "192.0.2.2"]}],
+            })
+        );
+
+        let merge =
+            |last: &str| json!({"merge": {"snippet": snippet, "columns": ["type", "name", "ignore", last]}});
+        let plan = world.api().post(&plans, merge("value")).await.is(200);
+        assert_eq!(plan["differences"][0]["new"]["records"], json!(["192.0.2.2"]));
+        assert_eq!(plan["pasted"].get("table"), None);
+        world.api().post(&plans, merge("ttl")).await.is(200).mentions("no column is named as the value");
+        world.api().post(&plans, merge("address")).await.is(400).mentions("priority");
+        Ok(())
+    });
+}
+
 fn malformed_requests_name_their_cause(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;

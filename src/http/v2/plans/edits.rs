@@ -4,7 +4,7 @@ use actix_web::HttpResponse;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::zonefile::Report;
 use ordain_domain::zone::Zone;
-use ordain_domain::zone::file_plan::edits::snippet::{Correction, Input};
+use ordain_domain::zone::file_plan::edits::snippet::{Correction, Input, Role};
 use ordain_domain::zone::file_plan::{Current, Limits, edits};
 use ordain_domain::zone::mention::Mention;
 use ordain_domain::zone::ownership::Editor;
@@ -64,6 +64,9 @@ struct MergeEdit {
     /// With true, the snippet's MX records are added to the zone's.
     #[serde(default)]
     keep_mx: bool,
+    /// What each column of `pasted.table` holds. The snippet is then read as one table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    columns: Vec<Role>,
     /// Changes to the `rows` of an earlier plan for the same text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     corrections: Vec<CorrectionBody>,
@@ -101,7 +104,7 @@ struct EditView<'a> {
 
 /// A request with everything that its plan needs besides the zone.
 enum Edit {
-    Merge { text: String, corrections: Vec<Correction>, options: edits::MergeOptions },
+    Merge { text: String, columns: Vec<Role>, corrections: Vec<Correction>, options: edits::MergeOptions },
     Replace(Mention, Mention),
     Copy { target: Box<Current>, exists: bool },
     Undo(Box<edits::Undo>),
@@ -121,8 +124,8 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
         let _permit = permit;
         let mut pasted = None;
         let (zone, plan) = match &edit {
-            Edit::Merge { text, corrections, options } => {
-                let input = Input { text, corrections };
+            Edit::Merge { text, columns, corrections, options } => {
+                let input = Input { text, columns, corrections };
                 let plan = edits::merge(&current, project.as_ref(), input, *options);
                 pasted = Some(RowsView::of(input, &current.zone.name, &plan));
                 (&current.zone, plan)
@@ -171,13 +174,10 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
 impl Request {
     async fn load(self, ctx: &Ctx, zone: &Zone) -> Result<Edit, ApiError> {
         match (self.merge, self.replace, self.copy, self.undo) {
-            (Some(MergeEdit { snippet, replace, keep_mx, corrections }), None, None, None) => {
+            (Some(MergeEdit { snippet, replace, keep_mx, columns, corrections }), None, None, None) => {
                 let corrections = corrections.into_iter().map(Correction::from).collect();
-                Ok(Edit::Merge {
-                    text: snippet,
-                    corrections,
-                    options: edits::MergeOptions { replace, keep_mx },
-                })
+                let options = edits::MergeOptions { replace, keep_mx };
+                Ok(Edit::Merge { text: snippet, columns, corrections, options })
             }
             (None, Some(ReplaceEdit { old, new }), None, None) => {
                 let read =

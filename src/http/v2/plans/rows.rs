@@ -3,7 +3,7 @@
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::zonefile::Finding;
 use ordain_domain::zone::file_plan::Plan;
-use ordain_domain::zone::file_plan::edits::snippet::{self, Correction, Fields, Input};
+use ordain_domain::zone::file_plan::edits::snippet::{self, Correction, Fields, Input, Role, Table};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,27 @@ pub(super) struct RowsView {
     rows: Vec<RowView>,
     /// Warnings for a client to show if it merges the same text into other zones too.
     warnings_if_shared: Vec<String>,
+    /// Only if the columns were not recognized. Send the same text again, with `columns`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    table: Option<TableView>,
+}
+
+/// The cells of a text. Each list has one item for each column.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "PastedTable")]
+struct TableView {
+    /// A title is empty if the column has none.
+    titles: Vec<String>,
+    /// A suggestion for the request's `columns`, with null where the user must decide.
+    columns: Vec<Option<Role>>,
+    rows: Vec<CellsView>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "PastedCells")]
+struct CellsView {
+    line: u32,
+    cells: Vec<String>,
 }
 
 /// A record as it is written, with any placeholder for the zone. A part that is missing or unknown is empty.
@@ -57,6 +78,13 @@ impl From<CorrectionBody> for Correction {
     }
 }
 
+impl From<Table> for TableView {
+    fn from(Table { titles, roles, rows }: Table) -> Self {
+        let rows = rows.into_iter().map(|(line, cells)| CellsView { line, cells });
+        Self { titles, columns: roles, rows: rows.collect() }
+    }
+}
+
 impl RowsView {
     pub(super) fn of(input: Input<'_>, zone: &Name, plan: &Result<Plan<'_>, Vec<Finding>>) -> Self {
         let differences = plan.as_ref().map(|plan| plan.differences.as_slice()).unwrap_or_default();
@@ -76,6 +104,10 @@ impl RowsView {
             }
         });
         let warnings = understood.if_shared.listed().iter().map(|warning| warning.message.clone());
-        Self { rows: rows.collect(), warnings_if_shared: warnings.collect() }
+        Self {
+            rows: rows.collect(),
+            warnings_if_shared: warnings.collect(),
+            table: understood.table.map(TableView::from),
+        }
     }
 }

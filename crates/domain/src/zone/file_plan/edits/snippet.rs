@@ -3,7 +3,7 @@
 //! | Stage | Modules |
 //! |---|---|
 //! | Split lines into cells | [`header`] for tables, [`labels`] for labelled lines, both with [`cells`] |
-//! | Give the columns their roles | [`columns`], with [`titles`] and [`words`] |
+//! | Give the columns their roles | [`columns`], with [`titles`] and [`words`]; or the user, with [`grid`] and [`roles`] |
 //! | Read a row as four fields | [`fields`], with [`ignored`]; without titles, [`line`](mod@line) and [`value`] |
 //! | Complete and validate them as `record add` does | [`row`], with [`placeholders`] |
 //!
@@ -17,12 +17,14 @@ mod cells;
 mod columns;
 mod domains;
 mod fields;
+mod grid;
 mod header;
 mod ignored;
 mod labels;
 mod line;
 mod placeholders;
 mod reading;
+mod roles;
 mod row;
 #[cfg(test)]
 mod tests;
@@ -34,7 +36,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::ops::Deref;
 
 pub use self::fields::Fields;
+pub use self::grid::Table;
 use self::reading::Reading;
+pub use self::roles::Role;
 use self::row::Completed;
 use super::error;
 use crate::dns::name::Name;
@@ -63,6 +67,8 @@ pub(super) struct Snippet {
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
     pub text: &'a str,
+    /// What each column holds, if the user has said so. The text is then one table.
+    pub columns: &'a [Role],
     pub corrections: &'a [Correction],
 }
 
@@ -81,6 +87,8 @@ pub struct Understood {
     pub rows: Vec<(u32, Fields)>,
     /// The warnings that apply if other zones get the same text.
     pub if_shared: Findings,
+    /// The text's cells, if its columns were not recognized.
+    pub table: Option<Table>,
 }
 
 /// What the earlier lines mean for the next one.
@@ -114,7 +122,7 @@ impl Deref for Snippet {
 
 impl<'a, T: AsRef<str> + ?Sized> From<&'a T> for Input<'a> {
     fn from(text: &'a T) -> Self {
-        Self { text: text.as_ref(), corrections: &[] }
+        Self { text: text.as_ref(), columns: &[], corrections: &[] }
     }
 }
 
@@ -178,7 +186,9 @@ pub fn understand(
     zone: &Name,
     is_written: impl Fn(&Name, RecordType) -> bool,
 ) -> Understood {
-    let Some(Reading { rows, records, .. }) = Reading::of(input, zone) else { return Understood::default() };
+    let Some(Reading { rows, records, table, .. }) = Reading::of(input, zone) else {
+        return Understood::default();
+    };
     let mut if_shared = Findings::default();
     for (line, record) in &records {
         if let Some(why) = domains::why_not_shared(record, zone)
@@ -187,7 +197,7 @@ pub fn understand(
             if_shared.add(Some(*line), why);
         }
     }
-    Understood { rows, if_shared }
+    Understood { rows, if_shared, table }
 }
 
 fn too_large() -> Vec<Finding> {
@@ -244,7 +254,8 @@ impl<'a> Context<'a> {
 /// Reads any text as a snippet for `example.org.`
 ///
 /// # Panics
-/// If a refusal has no reason, or if an accepted record is outside the zone or reads differently once it is printed.
+/// If a refusal has no reason, if columns are offered without need, or
+/// if an accepted record is outside the zone or reads differently once it is printed.
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn fuzz(text: &str) {
     use crate::dns::zonefile::to_text;
@@ -256,6 +267,11 @@ pub(crate) fn fuzz(text: &str) {
     };
     let records = records_of(text).inspect_err(|errors| assert!(!errors.is_empty())).unwrap_or_default();
     assert!(records.len() <= MAX_RECORDS);
+    if let Some(table) = understand(text.into(), &zone, |_, _| false).table {
+        assert!(records.is_empty() && table.rows.iter().all(|(_, row)| row.len() == table.titles.len()));
+    }
+    let named = Input { columns: &[Role::Name, Role::Type, Role::Value], ..text.into() };
+    assert!(understand(named, &zone, |_, _| false).table.is_none());
     for ZoneRecord { name, data, .. } in records {
         assert!(name.is_within(&zone), "{name}");
         let printed = format!("{name} IN {} {}", data.record_type(), to_text(&data));

@@ -6,6 +6,7 @@
 
 use super::cells::{self, is_among, is_blank};
 use super::ignored::{self, Mark};
+use super::roles::Role;
 use super::titles::{self, Column};
 use super::words;
 use crate::dns::record_type::RecordType;
@@ -25,6 +26,10 @@ pub(super) struct Columns {
     pub(super) named_type: Option<RecordType>,
     /// Why no row can be trusted.
     pub(super) doubt: Option<String>,
+    /// The title of the first column that is ignored because it is unknown, as a message quotes it.
+    pub(super) first_unknown: Option<String>,
+    /// The user has given the roles.
+    pub(super) is_chosen: bool,
     pub(super) notes: Vec<String>,
 }
 
@@ -76,21 +81,34 @@ impl Sample<'_> {
 }
 
 impl Columns {
-    pub(super) fn of(sample: &Sample<'_>) -> Self {
-        let mut columns = Self {
-            roles: sample.titles.iter().map(|title| Column::titled(title)).collect(),
+    fn with_roles(sample: &Sample<'_>, roles: Vec<Column>) -> Self {
+        Self {
+            roles,
             named_type: titles::named_type(sample.titles.iter().map(String::as_str)).or(sample.heading),
             titles: sample.titles.iter().map(|title| title.chars().take(MAX_TITLE_CHARS).collect()).collect(),
             buttons: None,
             doubt: None,
+            first_unknown: None,
+            is_chosen: false,
             notes: Vec::new(),
-        };
+        }
+    }
+
+    /// The columns with the roles that the user has given.
+    pub(super) fn chosen(sample: &Sample<'_>, roles: &[Role]) -> Self {
+        Self { is_chosen: true, ..Self::with_roles(sample, roles.iter().map(|role| role.column()).collect()) }
+    }
+
+    pub(super) fn of(sample: &Sample<'_>) -> Self {
+        let roles = sample.titles.iter().map(|title| Column::titled(title)).collect();
+        let mut columns = Self::with_roles(sample, roles);
         columns.assign_by_content(sample);
         columns.doubt = columns.check(sample).err();
         let ignored = Vec::from_iter(columns.unknown(sample).map(|at| sample.title(at)));
         columns
             .notes
             .extend(ignored.iter().map(|title| format!("the column {title} is unknown, and is ignored")));
+        columns.first_unknown = ignored.into_iter().next();
         columns
     }
 

@@ -39,6 +39,8 @@ pub(super) struct Found {
     pub(super) current: Option<String>,
     /// An ignored cell says `New` or `Add`.
     pub(super) is_new: bool,
+    /// An ignored cell says `Delete`, which no other choice of columns changes.
+    pub(super) is_unwanted: bool,
 }
 
 impl Fields {
@@ -102,8 +104,12 @@ impl Found {
                 Some(Mark::Wanted) => self.is_new = true,
                 _ => {}
             }
-            match ignored::check(title, cell, self.kind(), &self.fields.value, domain) {
+            match ignored::check(*role, title, cell, self.kind(), &self.fields.value, domain) {
                 Some(Objection::Refusal(why)) => self.doubt(why),
+                Some(Objection::Removal(why)) => {
+                    self.is_unwanted = true;
+                    self.doubt(why);
+                }
                 Some(Objection::Warning(why)) => self.warnings.push(why),
                 None => {}
             }

@@ -6,7 +6,7 @@ use super::cells::{self, MAX_COLUMNS, SEPARATORS, is_blank};
 use super::columns::{Columns, Sample};
 use super::fields::{Fields, Found};
 use super::titles::Column;
-use super::{ignored, words};
+use super::{ignored, labels, words};
 use crate::dns::record_type::RecordType;
 
 pub(super) struct Header {
@@ -66,7 +66,9 @@ impl Titles {
 fn are_titles(texts: &[String], separator: char, below: &[&str]) -> bool {
     let width = texts.len();
     let texts = Vec::from_iter(texts.iter().map(String::as_str).filter(|text| !text.is_empty()));
-    if texts.len() < 2 || width > MAX_COLUMNS {
+    // `Type: A  Name: www` is a record, although each of its cells starts with a title.
+    let labelled = texts.iter().filter(|text| labels::has_label(text)).count();
+    if texts.len() < 2 || width > MAX_COLUMNS || labelled > 1 {
         return false;
     }
     let unknown =
@@ -98,14 +100,26 @@ impl Header {
         let rows = rows.take_while(|row| !are_titles(row, *separator, &[]));
         let rows = Vec::from_iter(rows.filter(|row| !is_one_cell(row)));
         let whole = Vec::from_iter(rows.iter().filter(|row| row.len() >= texts.len()).cloned());
-        let mut columns = Columns::of(&Sample { titles: texts, rows: &whole, heading, domain });
+        let columns = Columns::of(&Sample { titles: texts, rows: &whole, heading, domain });
+        Self::with_buttons(*separator, columns, &rows)
+    }
+
+    /// Finds the column that has a button `Delete` in each of the first `rows`.
+    pub(super) fn with_buttons(separator: char, mut columns: Columns, rows: &[Vec<String>]) -> Self {
         // An instruction usually stands before its record, and a button after it.
-        let value = columns.position(Column::Value).unwrap_or(texts.len());
-        columns.buttons = texts.iter().enumerate().skip(value + 1).find_map(|(at, title)| {
+        let value = columns.position(Column::Value).unwrap_or(columns.titles.len());
+        columns.buttons = columns.titles.iter().enumerate().skip(value + 1).find_map(|(at, title)| {
             let cells = rows.iter().map(|row| row.get(at).map_or("", String::as_str));
             ignored::has_buttons(title, cells).then_some(at)
         });
-        Self { separator: *separator, columns }
+        Self { separator, columns }
+    }
+
+    /// Reads the cells of a row that takes one line.
+    pub(super) fn read(&self, cells: &[String], domain: &str) -> Found {
+        let mut found = Found::in_row(&self.columns, cells, domain);
+        found.doubt = self.check_width(cells).err().or(found.doubt.take());
+        found
     }
 
     /// The row with which some lines start, and the number of its lines. `None` if the first is no row of this table.
@@ -115,11 +129,7 @@ impl Header {
             let doubt = Some("a quote is not closed".into());
             return Some((1, Found { fields: Fields::roughly(first), doubt, ..Found::default() }));
         };
-        let in_one_line = (!is_one_cell(&cells)).then(|| {
-            let mut found = Found::in_row(&self.columns, &cells, domain);
-            found.doubt = self.check_width(&cells).err().or(found.doubt.take());
-            (1, found)
-        });
+        let in_one_line = (!is_one_cell(&cells)).then(|| (1, self.read(&cells, domain)));
         if self.separator != '\t' || in_one_line.as_ref().is_some_and(|(_, found)| found.doubt.is_none()) {
             return in_one_line;
         }
@@ -138,12 +148,19 @@ impl Header {
         let separators = match self.separator {
             ';' => "semicolons",
             '|' => "bars",
+            ' ' => "spaces",
+            '\t' => "tabs",
             _ => "commas",
         };
         // A spreadsheet adds empty cells. Between bars, one more means that a value has a bar.
         let is_padding = |cell: &String| cell.is_empty() && self.separator != '|';
         if !missing.all(is_optional) || !cells.iter().skip(roles.len()).all(is_padding) {
-            let counts = format!("the row has {} cells, but the header has {}", cells.len(), roles.len());
+            let expected = if self.columns.is_chosen {
+                format!("{} columns are named", roles.len())
+            } else {
+                format!("the header has {}", roles.len())
+            };
+            let counts = format!("the row has {} cells, but {expected}", cells.len());
             return Err(format!("{counts}; write - in an empty cell, and quote a value with {separators}"));
         }
         let after_value = roles.iter().zip(cells).skip_while(|(role, _)| **role != Column::Value).nth(1);

@@ -74,6 +74,8 @@ pub(super) enum Mark {
 /// What is wrong with a row.
 pub(super) enum Objection {
     Refusal(String),
+    /// A refusal of a row that is marked as old or to be deleted.
+    Removal(String),
     Warning(String),
 }
 
@@ -169,6 +171,7 @@ pub(super) fn has_buttons<'a>(title: &str, mut cells: impl Iterator<Item = &'a s
 
 /// Checks a filled cell of an ignored column, in a row with the type `kind` and the value `value`.
 pub(super) fn check(
+    role: Column,
     title: &str,
     cell: &str,
     kind: Option<RecordType>,
@@ -178,7 +181,7 @@ pub(super) fn check(
     let (in_title, in_cell) = (words_of(title), words_of(cell));
     let starts_with = |words: &[String], list: &[&str]| words.first().is_some_and(|word| is_in(word, list));
     if has(&in_title, &REMOVE) && is_among(cell, &YES) {
-        return Some(Objection::Refusal(refusal(title)));
+        return Some(Objection::Removal(refusal(title)));
     }
     // `Edit Delete` are buttons, and the column `Current value` describes the zone.
     let is_of_zone = (has(&in_title, &OLD) || has(&in_title, &CURRENT)) && !has(&in_title, &["status"]);
@@ -190,9 +193,13 @@ pub(super) fn check(
     let names_others = has(&in_cell, &OLD) || has(&in_cell, &CURRENT);
     let is_order = in_cell.len() < MAX_HEADING_WORDS || starts_with(&in_cell, &REMOVE) && !names_others;
     match mark(cell) {
-        Some(Mark::Unwanted) if is_order => return Some(Objection::Refusal(refusal(cell))),
+        Some(Mark::Unwanted) if is_order => return Some(Objection::Removal(refusal(cell))),
         Some(Mark::Unwanted | Mark::Unclear) => return Some(Objection::Warning(warning(cell))),
         Some(Mark::Wanted | Mark::Current) | None => {}
+    }
+    // The user has seen the cell, and has said that it is not the value.
+    if role == Column::Ignored {
+        return None;
     }
     let is_data =
         kind.is_some_and(|kind| is_like_value(cell, kind, value)) && !words::is_surely_name(cell, domain);

@@ -77,6 +77,11 @@ pub(super) fn has_label(line: &str) -> bool {
     })
 }
 
+/// Whether a line starts with a label and seems to have another, as `Type: A  Name: www` does.
+pub(super) fn has_several(line: &str) -> bool {
+    has_label(line) && line.matches(": ").count() > 1
+}
+
 fn next_filled(lines: &[&str], from: usize) -> Option<usize> {
     lines.iter().enumerate().skip(from).find(|(_, line)| !cells::is_decoration(line)).map(|(at, _)| at)
 }

@@ -9,7 +9,7 @@ use crate::dns::record_type::RecordType;
 use crate::zone::record_rules::is_text;
 use crate::zone::typed;
 
-const EXPECTED: &str = "write NAME [TTL] TYPE VALUE, or copy the table with its header row";
+const EXPECTED: &str = "write NAME [TTL] TYPE VALUE";
 const CLASSES: [&str; 2] = ["IN", "CLASS1"];
 const HOUR: u32 = 3600;
 const DAY: u32 = 86_400;
@@ -20,6 +20,14 @@ type Head<'a> = (Row, &'a str);
 pub(super) fn has_class(entry: &Entry<'_>) -> bool {
     let words = Vec::from_iter(entry.code.split_whitespace().take(MAX_HEAD_WORDS));
     words.split_last().is_some_and(|(_, head)| head.contains(&"IN"))
+}
+
+/// Whether a line starts as one of a zone file does, and has no tabs that could separate further cells.
+pub(super) fn has_plain_head(entry: &Entry<'_>) -> bool {
+    let (first, rest) = first_word(&entry.code);
+    let head = after_owner(first, rest)
+        .or_else(|| after_owner("", &entry.code).filter(|_| entry.raw.starts_with(' ')));
+    head.is_some() && !entry.raw.contains('\t')
 }
 
 /// Whether a line is a comment, and no row with semicolons whose first cell is empty.

@@ -1,15 +1,18 @@
 //! Goes through a snippet's lines, and decides for each whether it starts a table, a record, a directive or prose.
 
+mod choice;
 mod directives;
 
+use self::choice::{Chosen, Unclear};
 use super::cells::{self, Entry};
 use super::fields::{Fields, Found};
+use super::grid::{Grid, Table};
 use super::header::{Header, Titles};
 use super::ignored::{self, Mark, Objection};
 use super::labels::{self, Labelled};
 use super::row::{Completed, Row, empty_name_doubt};
 use super::titles::{self, Column};
-use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, words};
+use super::{Context, Correction, Input, MAX_BYTES, MAX_RECORDS, domains, line, roles, words};
 use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
 use crate::dns::zonefile::{ALIAS_COMMENT, Finding, Findings, excerpt};
@@ -24,6 +27,8 @@ const MAX_INTRODUCTION: usize = 8;
 pub(super) struct Reading<'a> {
     pub(super) context: Context<'a>,
     corrections: &'a [Correction],
+    /// The user has given the columns their roles.
+    has_roles: bool,
     header: Option<Header>,
     /// A header row or a labelled record was seen.
     has_table: bool,
@@ -48,6 +53,9 @@ pub(super) struct Reading<'a> {
     bytes: usize,
     /// The number of headings, header rows and rows that were left out.
     skipped: usize,
+    unclear: Vec<Unclear>,
+    /// The text's cells, if its columns were not recognized.
+    pub(super) table: Option<Table>,
     pub(super) rows: Vec<(u32, Fields)>,
     pub(super) records: Vec<(u32, Completed)>,
     pub(super) errors: Vec<Finding>,
@@ -63,8 +71,9 @@ impl<'a> Reading<'a> {
             bytes: input.texts().map(|text| context.expanded_size(text)).sum(),
             context,
             corrections: input.corrections,
+            has_roles: !input.columns.is_empty(),
             header: None,
-            has_table: false,
+            has_table: !input.columns.is_empty(),
             heading: None,
             unwanted: None,
             current_heading: None,
@@ -75,18 +84,34 @@ impl<'a> Reading<'a> {
             nameless: Vec::new(),
             table_start: 0,
             skipped: 0,
+            unclear: Vec::new(),
+            table: None,
             rows: Vec::new(),
             records: Vec::new(),
             errors: Vec::new(),
             notes: Findings::default(),
             warnings: Vec::new(),
         };
-        let text = input.text.replace("\r\n", "\n").replace('\r', "\n");
-        let mut rest = text.trim_start_matches('\u{feff}');
+        if reading.is_too_large() {
+            return None;
+        }
+        if reading.has_roles
+            && let Err(message) = roles::check(input.columns)
+        {
+            reading.errors.push(Finding { line: None, message });
+            return Some(reading);
+        }
+        let text = input.text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+        let domain = reading.context.domain();
+        let chosen =
+            reading.has_roles.then(|| Chosen { grid: Grid::of(&text, domain), roles: input.columns });
+        let mut rest = text.as_str();
         let mut number = 1_u32;
         while !rest.is_empty() && !reading.is_too_large() {
             rest = rest.strip_prefix(ALIAS_COMMENT).unwrap_or(rest);
-            for _ in 0..reading.take(rest, number) {
+            let is_chosen = chosen.as_ref().is_some_and(|chosen| reading.take_chosen(chosen, number));
+            let used = if is_chosen { 1 } else { reading.take(rest, number) };
+            for _ in 0..used {
                 rest = rest.split_once('\n').map_or("", |(_, after)| after);
                 number = number.saturating_add(1);
             }
@@ -97,6 +122,7 @@ impl<'a> Reading<'a> {
         reading.check_nameless();
         reading.check_current();
         reading.errors.sort_by_key(|error| error.line);
+        reading.offer_columns(&text);
         Some(reading)
     }
 
@@ -149,7 +175,8 @@ impl<'a> Reading<'a> {
         let below =
             text.split('\n').skip(1).take(LOOKAHEAD).take_while(|line| line.len() <= MAX_LOOKAHEAD_BYTES);
         let lines = Vec::from_iter(std::iter::once(first).chain(below));
-        self.take_from_table(&lines, number).unwrap_or_else(|| self.take_line(text, &lines, number))
+        let in_table = if self.has_roles { None } else { self.take_from_table(&lines, number) };
+        in_table.unwrap_or_else(|| self.take_line(text, &lines, number))
     }
 
     /// Reads a labelled record, a header row, or a row below one.
@@ -160,29 +187,39 @@ impl<'a> Reading<'a> {
             (labelled.used, labelled.read(self.heading, domain))
         } else if let Some(titles) = Titles::first_of(lines) {
             let below = lines.get(titles.used..).unwrap_or_default();
-            let mut header = Header::of(&titles, below, self.heading.take(), domain);
-            self.note_all(number, std::mem::take(&mut header.columns.notes));
-            if header.columns.buttons.is_some() {
-                let warning =
-                    "every row ends in a word for Delete, which is read as a button, so the rows are added";
-                self.warnings.push((number, warning.into()));
-            }
-            self.header = Some(header);
-            self.table_start = self.records.len();
-            self.has_table = true;
-            self.skipped += 1;
+            self.start_table(Header::of(&titles, below, self.heading, domain), number);
             return Some(titles.used);
         } else {
             self.header.as_ref()?.row(lines, domain)?
         };
+        self.add_found(found, number);
+        Some(used)
+    }
+
+    fn start_table(&mut self, mut header: Header, number: u32) {
+        self.note_all(number, std::mem::take(&mut header.columns.notes));
+        if header.columns.buttons.is_some() {
+            let warning =
+                "every row ends in a word for Delete, which is read as a button, so the rows are added";
+            self.warnings.push((number, warning.into()));
+        }
+        self.header = Some(header);
+        self.table_start = self.records.len();
         self.has_table = true;
-        let Found { fields, doubt, notes, mut warnings, assumes_apex, current, is_new } = found;
+        self.skipped += 1;
+        self.heading = None;
+    }
+
+    /// Adds a row of a table, or a labelled record.
+    fn add_found(&mut self, found: Found, number: u32) {
+        self.has_table = true;
+        let Found { fields, doubt, notes, mut warnings, assumes_apex, current, is_new, is_unwanted } = found;
         let mut record =
             doubt.map_or_else(|| Row::of(&fields), Err).and_then(|row| row.complete(&self.context));
         let above = self.records.iter().skip(self.table_start).next_back().filter(|_| fields.name.is_empty());
         let pair = record.as_ref().ok().zip(above);
         match pair.and_then(|(record, (_, above))| domains::check_empty_name(record, above)) {
-            Some(Objection::Refusal(why)) => record = Err(why),
+            Some(Objection::Refusal(why) | Objection::Removal(why)) => record = Err(why),
             Some(Objection::Warning(why)) => warnings.push(why),
             None => {}
         }
@@ -190,6 +227,12 @@ impl<'a> Reading<'a> {
             self.note_all(number, notes);
             self.warnings.extend(warnings.into_iter().map(|warning| (number, warning)));
             self.check_name(&record, number);
+            if let Some(Header { columns, .. }) = self.header.as_ref().filter(|_| record.is_err())
+                && (columns.doubt.is_some() || columns.first_unknown.is_some() && !is_unwanted)
+            {
+                let unknown_title = columns.first_unknown.clone().filter(|_| columns.doubt.is_none());
+                self.unclear.push(Unclear { line: number, unknown_title });
+            }
             self.nameless.extend((assumes_apex && record.is_ok()).then_some(number));
             let current = current.filter(|_| record.is_ok() && self.current_heading.is_none());
             self.current.extend(current.map(|cell| (number, excerpt(&cell))));
@@ -197,7 +240,6 @@ impl<'a> Reading<'a> {
         self.has_new |= is_new;
         self.context.is_owner_unknown = record.is_err();
         self.add(number, fields, record);
-        Some(used)
     }
 
     /// Reads a directive, a record without titles, or prose.
@@ -206,14 +248,17 @@ impl<'a> Reading<'a> {
         let is_directive = first.trim_start().starts_with('$');
         let in_cells = line::with_cells(first, &self.context).filter(|_| !is_directive);
         // In a cell, a parenthesis joins no lines.
-        let entry = Entry::first_of(if in_cells.is_some() { first } else { text });
+        let has_cells = in_cells.is_some() || self.has_roles;
+        let entry = Entry::first_of(if has_cells { first } else { text });
         let used = entry.raw.split('\n').count();
         if entry.is_closed && is_directive {
             let outcome = self.directive(&self.context.expand(&entry.code), number);
             self.errors.extend(outcome.err().map(|message| Finding { line: Some(number), message }));
             return used;
         }
-        let record = if let Some(record) = in_cells {
+        let record = if self.has_roles {
+            Err("the line is no row of the table whose columns are named, or has an open quote".into())
+        } else if let Some(record) = in_cells {
             record
         } else if entry.is_closed {
             self.context.is_zone_file |= line::has_class(&entry);
@@ -232,9 +277,18 @@ impl<'a> Reading<'a> {
             return 1;
         }
         self.heading = None;
-        let has_cells = first.contains('\t') || record.as_ref().is_ok_and(|record| record.is_from_table);
-        if has_cells && !self.context.is_zone_file && self.correction(number).is_none() {
-            self.check_name(&record, number);
+        if !self.context.is_zone_file && !self.has_roles && self.correction(number).is_none() {
+            if first.contains('\t') || record.as_ref().is_ok_and(|record| record.is_from_table) {
+                self.check_name(&record, number);
+            }
+            let may_have_columns = if labels::has_label(first) {
+                labels::has_several(first)
+            } else {
+                has_cells || !line::has_plain_head(&entry)
+            };
+            if record.is_err() && may_have_columns {
+                self.unclear.push(Unclear { line: number, unknown_title: None });
+            }
         }
         if record.is_err() {
             line::follow_faulty(&entry, &mut self.context);
@@ -318,6 +372,12 @@ impl<'a> Reading<'a> {
 
     /// Why a line is no record, if it rather is a part of one.
     fn reason(&self, line: &str) -> Option<&'static str> {
+        if self.has_roles {
+            return None;
+        }
+        if labels::has_several(line) {
+            return Some("the labelled parts are unclear; put each into a line of its own");
+        }
         if labels::has_label(line) {
             return Some(
                 "the labelled lines around this one lack a part; give each record its Type, Name and Value",
@@ -325,7 +385,7 @@ impl<'a> Reading<'a> {
         }
         let is_cell = self.header.is_some() && line.split_whitespace().nth(1).is_none();
         is_cell.then_some(
-            "this cell and its neighbours do not fit the table's columns; write each row in one line, with - for an empty cell",
+            "this cell and its neighbours do not fit the table's columns; write one row with one value in each line, and - for an empty cell",
         )
     }
 

@@ -1,5 +1,6 @@
 //! Tests of the reader of snippets. [`layouts`] explains how their texts are written.
 
+mod choice;
 mod layouts;
 
 use proptest::prelude::*;
@@ -145,7 +146,8 @@ fn rows_are_returned_as_written_and_can_be_corrected() {
         Correction { line: 1, fields: None },
         Correction { line: 5, fields: None },
     ];
-    let read = |corrections| read_in(APEX, Input { text: &text, corrections }, &mut Findings::default());
+    let read =
+        |corrections| read_in(APEX, Input { corrections, ..Input::from(&text) }, &mut Findings::default());
     // A row in doubt stays refused until it is corrected itself.
     let errors = read(&corrections[..2]).map(in_order).unwrap_err();
     assert_eq!(Vec::from_iter(errors.iter().map(|error| error.line)), [Some(5)]);

@@ -25,6 +25,8 @@ pub(super) enum Column {
     Tag,
     /// It is no part of the record.
     Remark,
+    /// The user has said that it is no part of the record.
+    Ignored,
     Unknown,
 }
 
@@ -84,7 +86,7 @@ impl Column {
     }
 
     pub(super) const fn is_ignored(self) -> bool {
-        matches!(self, Self::Remark | Self::Unknown)
+        matches!(self, Self::Remark | Self::Ignored | Self::Unknown)
     }
 
     pub(super) const fn is_number(self) -> bool {

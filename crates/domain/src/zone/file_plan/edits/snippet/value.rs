@@ -11,8 +11,8 @@ use crate::zone::record_rules::{is_text, target_field};
 const MIN_TTL: u32 = 60;
 /// The tags with which DKIM keys and mail policies start.
 const FIRST_TAGS: [&str; 5] = ["v", "k", "p", "h", "t"];
-const UNCLEAR: &str = "it is unclear which cell is the value, the TTL or the priority; add a header row, or write \
-    NAME [TTL] TYPE [PRIORITY] VALUE";
+const UNCLEAR: &str =
+    "it is unclear which cell is the value, the TTL or the priority; write NAME [TTL] TYPE [PRIORITY] VALUE";
 
 /// Sets the value of a row, and perhaps its TTL, from the text after its name and type.
 pub(super) fn fill(row: &mut Row, text: &str) -> Result<(), String> {
