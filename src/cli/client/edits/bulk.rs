@@ -9,6 +9,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use ordain_domain::dns::zonefile::decode;
 use ordain_domain::zone::edit_id::EditId;
+use ordain_domain::zone::file_plan::edits::snippet::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -52,6 +53,9 @@ pub(in crate::cli) struct Replace {
 pub(in crate::cli) struct Merge {
     /// A file with lines of a zone file or a provider's table, whose names are relative to each zone; - is standard input.
     snippet: PathBuf,
+    /// What each column holds, such as name,ignore,value.
+    #[arg(long, value_name = "ROLES", value_delimiter = ',')]
+    columns: Vec<Role>,
     /// Let the snippet's SPF policy and TTLs replace each zone's.
     #[arg(long)]
     replace: bool,
@@ -154,7 +158,12 @@ impl Merge {
         let file = self.snippet.display();
         let snippet = decode(bytes.with_context(|| format!("failed to read {file}"))?)
             .map_err(|error| anyhow!("{file}: {}", error.message))?;
-        let merge = json!({"snippet": snippet, "replace": self.replace, "keep_mx": self.keep_mx});
+        let mut merge = json!({"snippet": snippet, "replace": self.replace});
+        // A server of 0.7.0 refuses these members, even with their defaults.
+        if let Some(members) = merge.as_object_mut() {
+            members.extend(self.keep_mx.then(|| ("keep_mx".into(), true.into())));
+            members.extend((!self.columns.is_empty()).then(|| ("columns".into(), json!(self.columns))));
+        }
         edit_all(&self.zones, json!({"merge": merge}), self.consent, self.options)
     }
 }

@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use ordain_domain::dns::zonefile::Finding;
+use ordain_domain::zone::file_plan::edits::snippet::Role;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -43,6 +44,21 @@ pub(in crate::cli::client) struct Plan {
 #[derive(Debug, Deserialize)]
 struct Pasted {
     warnings_if_shared: Vec<String>,
+    /// Only a text whose columns were not recognized has it.
+    table: Option<Table>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Table {
+    /// The suggested roles. They are only printed, so a role of a later release is no error.
+    columns: Vec<Option<String>>,
+    rows: Vec<Cells>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Cells {
+    line: u32,
+    cells: Vec<String>,
 }
 
 /// Numbers of recordsets.
@@ -94,6 +110,18 @@ impl Plan {
     /// The further warnings of a merge into several zones.
     pub(in crate::cli::client) fn warnings_if_shared(&self) -> Vec<String> {
         self.pasted.as_ref().map(|pasted| pasted.warnings_if_shared.clone()).unwrap_or_default()
+    }
+
+    /// Shows the first row's cells and the use of `--columns`, if a merge has not recognized its columns.
+    pub(in crate::cli::client) fn advice_on_columns(&self) -> Option<String> {
+        let Table { columns, rows } = self.pasted.as_ref()?.table.as_ref()?;
+        let Cells { line, cells } = rows.first()?;
+        let cells = Vec::from_iter(cells.iter().map(|cell| format!("'{cell}'"))).join(", ");
+        let roles = Vec::from_iter(columns.iter().map(|role| role.as_deref().unwrap_or("ROLE"))).join(",");
+        Some(format!(
+            "the cells of line {line} are {cells}; add --columns {roles} with one of these for each: {}",
+            Role::list()
+        ))
     }
 
     pub(in crate::cli::client) fn diff(&self) -> Vec<String> {

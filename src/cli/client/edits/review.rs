@@ -166,6 +166,7 @@ impl Review<'_> {
         outcome.zone_id.clone_from(&plan.zone_id);
         (outcome.message, outcome.warnings) = (plan.summary.describe(), warnings);
         outcome.errors = errors;
+        outcome.errors.extend(plan.advice_on_columns());
         ensure!(outcome.errors.is_empty(), "{}", outcome.errors.join("; "));
         if plan.changeset.is_some() || plan.zone_id.is_none() {
             outcome.status = Status::Planned;

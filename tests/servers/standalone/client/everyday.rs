@@ -77,6 +77,19 @@ fn pasted_table_lowers_ttls_and_warnings_span_the_readable_zones() {
 }
 
 #[test]
+fn merge_shows_how_to_name_the_columns_that_it_does_not_recognize() {
+    let shell = Shell::new();
+    shell.run(0, "zone create a.example");
+    let table = "Type,Name,Before,After\nA,www,192.0.2.1,192.0.2.2\n";
+    std::fs::write(shell.folder.path().join("table"), table).unwrap();
+    let advice = "'A', 'www', '192.0.2.1', '192.0.2.2'; add --columns type,name,ROLE,ROLE with";
+    shell.expect(1, "zone merge table a.example --yes", advice);
+    shell.expect(2, "zone merge table a.example --columns type,name,ROLE,ROLE", "expected one of name, type");
+    shell.run(0, "zone merge --columns type,name,ignore,value table a.example --yes --fail-on-warnings");
+    assert_eq!(shell.json("record list a.example --type A")[0]["records"][0], "192.0.2.2");
+}
+
+#[test]
 fn each_error_of_a_merge_is_printed_once_in_its_own_line() {
     let shell = Shell::new();
     shell.run(0, "zone create a.example");
