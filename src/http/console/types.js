@@ -77,9 +77,10 @@
  * @typedef {Required<Findings> & {zone_id: string | null, zone_name: string | null, mass_deletion: boolean,
  *   summary: Record<'create' | 'replace' | 'delete' | 'unchanged' | 'left_alone', number>,
  *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null,
- *   notes?: Finding[], total_notes?: number, pasted?: {rows: PastedRow[], warnings_if_shared: string[]}}} Plan
+ *   notes?: Finding[], total_notes?: number, pasted?: {rows: PastedRow[], warnings_if_shared: string[], table?: PastedTable}}} Plan
  * @typedef {{warnings?: Warning[], notes?: Warning[]}} Remarks
  * @typedef {Record<'name' | 'type' | 'ttl' | 'value', string> & {line: number, errors: string[]}} PastedRow
+ * @typedef {{titles: string[], columns: (string | null)[], rows: {line: number, cells: string[]}[]}} PastedTable
  * @typedef {{id: string, name: string, names: string[] | null, types: string[] | null, created_at: string,
  *   created_by: string | null, created_by_name: string | null, secret?: string}} UpdateKey
  */

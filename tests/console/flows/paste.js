@@ -90,6 +90,58 @@ export function pasteTests() {
     assert.deepEqual(await server.dig('b.example', 'TXT'), []);
   }));
 
+  test('the user says what each unrecognized column is', () => open(server, path, async (page) => {
+    const columns = page.getByRole('group', { name: 'Columns' });
+    await click(page, 'Paste records');
+    await enter(page, { Records: `Kind\tLabel\tBefore\tAfter\nA\tmoved\t192.0.2.4\t192.0.2.5\nA\tfaulty\t${MARKUP}\t192.0.2.600` });
+    await shows(page, 'not recognized; say what each column is');
+    await shows(columns, MARKUP);
+    assert.equal(await columns.getByLabel('Column 1').inputValue(), 'type');
+    await inEveryLook(page, async (look) => {
+      await assertAccessible(page, `paste-columns-${look}`);
+      assert.ok(await review(page).evaluate((dialog) => dialog.scrollWidth <= dialog.clientWidth), look);
+    });
+
+    await enter(columns, { 'Column 2': 'Name', 'Column 3': 'Value', 'Column 4': 'Value' });
+    await shows(page, 'columns 3 and 4 are both named as the value');
+    await enter(columns, { 'Column 3': 'Ignore' });
+    await shows(page, '2 rows, 1 with errors');
+    await enter(line(page, 3), { Value: '192.0.2.6' });
+    await shows(page, '2 rows, none with errors');
+    await click(page, 'Review');
+    await click(page, 'Apply to 1 zone');
+    await server.resolves('moved.a.example', 'A', '192.0.2.5');
+    await server.resolves('faulty.a.example', 'A', '192.0.2.6');
+  }));
+
+  test('a change of the text drops the choice of its columns', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'www -> 192.0.2.4' });
+    await enter(page, { 'Column 1': 'Name', 'Column 2': 'Ignore', 'Column 3': 'Value' });
+    await shows(page, '1 row, none with errors');
+    await enter(page, { Records: 'one 60 A 192.0.2.4\ntwo 60 A 192.0.2.5' });
+    await shows(page, '2 rows, none with errors');
+    assert.equal(await page.getByRole('group', { name: 'Columns' }).count(), 0);
+  }));
+
+  test('a complete suggestion for the columns is used at once', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'Value Type Name\n192.0.2.4 A www' });
+    await shows(page, '1 row, none with errors');
+    assert.equal(await page.getByLabel('Column 1').inputValue(), 'value');
+    assert.equal(await line(page, 2).getByLabel('Name').inputValue(), 'www');
+  }));
+
+  test('a name that may mean the zone is refused until it is written in full', () => open(server, path, async (page) => {
+    await click(page, 'Paste records');
+    await enter(page, { Records: 'Name,Typ,Wert\nleer,A,192.0.2.4' });
+    await shows(line(page, 2), 'or leer.{zone} for that name');
+    await enter(line(page, 2), { Name: 'leer.{zone}' });
+    await click(page, 'Review');
+    await click(page, 'Apply to 1 zone');
+    await server.resolves('leer.a.example', 'A', '192.0.2.4');
+  }));
+
   test('the review names the checkbox that replaces a TTL', () => open(server, path, async (page) => {
     await click(page, 'Paste records');
     await enter(page, { Records: 'ttl 300 A 192.0.2.4' });

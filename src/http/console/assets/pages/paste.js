@@ -1,15 +1,49 @@
 // The fields of the dialog for pasted records: the text, and the rows that the server finds in it, which can be corrected.
+// If the server does not recognize the columns, the user says what each one is.
 
-/** @import {PastedRow, Plan} from '../../types.js' */
+/** @import {PastedRow, PastedTable, Plan} from '../../types.js' */
 import { request } from '../lib/api.js';
 import { tablesAsText } from '../lib/copied.js';
 import { fill, h } from '../lib/dom.js';
 import { count, inConsoleTerms } from '../lib/format.js';
-import { failure, field, input, notice } from '../lib/ui.js';
+import { failure, field, input, notice, select } from '../lib/ui.js';
 
 /** The pause in typing, in milliseconds, after which the rows are read again. */
 const PAUSE = 400;
 const PARTS = /** @type {const} */ ([['name', 'Name', ''], ['type', 'Type', 'short'], ['ttl', 'TTL', 'short'], ['value', 'Value', 'long']]);
+/** @type {[role: string, label: string][]} */
+const ROLES = [
+  ['', 'Choose…'], ['name', 'Name'], ['type', 'Type'], ['value', 'Value'], ['ttl', 'TTL'], ['priority', 'Priority'], ['weight', 'Weight'],
+  ['port', 'Port'], ['service', 'Service'], ['protocol', 'Protocol'], ['flags', 'CAA flags'], ['tag', 'CAA tag'], ['ignore', 'Ignore'],
+];
+/** How many cells of each column are shown. */
+const SAMPLE_ROWS = 5;
+
+/**
+ * Shows the first cells of each column, below a choice of its role.
+ * @param {PastedTable} table
+ * @param {() => void} changed
+ */
+function columnChooser({ titles, columns, rows }, changed) {
+  const sample = rows.slice(0, SAMPLE_ROWS);
+  const hasTitles = titles.some(Boolean);
+  const choices = columns.map((role, at) =>
+    select(ROLES, role ?? '', { 'aria-label': `Column ${at + 1}`, 'aria-describedby': `pasted-column-${at}`, onchange: changed }));
+  const column = (/** @type {HTMLSelectElement} */ choice, /** @type {number} */ at) => h('div', {}, choice,
+    h('div', { id: `pasted-column-${at}` },
+      hasTitles && h('strong', { title: titles[at] }, titles[at]),
+      sample.map(({ cells }) => h('div', { title: cells[at] }, cells[at]))));
+  const unseen = rows.length - sample.length;
+  const element = h('div', { class: 'pasted', role: 'group', 'aria-label': 'Columns' },
+    h('div', { class: 'hint' }, 'Choose what each column is. The rows are read again when all columns have a choice.'),
+    h('div', { class: 'columns' }, choices.map(column)),
+    unseen > 0 && h('div', { class: 'hint' }, `And ${count(unseen, 'more row')}.`));
+  return {
+    element,
+    /** No column is ignored by default, because it may hold the name. */
+    roles: () => (choices.every((choice) => choice.value) ? choices.map((choice) => choice.value) : undefined),
+  };
+}
 
 /**
  * @param {number} line
@@ -76,20 +110,30 @@ function pasteTables(event, area) {
 export function pasteFields(zoneId, allProjects) {
   /** @type {Map<number, ReturnType<typeof rowEditor>>} */
   const editors = new Map();
+  /** @type {ReturnType<typeof columnChooser> | undefined} */
+  let chooser;
   let timer = 0;
   let version = 0;
   const placeholder = '@ MX 10 mx.mail.example.\n@ TXT "v=spf1 include:spf.mail.example ~all"';
   const text = h('textarea', { required: true, autofocus: true, rows: 8, spellcheck: 'false', autocapitalize: 'off', placeholder });
   const replace = h('input', { type: 'checkbox' });
+  const columns = h('div');
   const status = h('div', { class: 'stack tight', role: 'status' });
   const list = h('div', { class: 'stack tight' });
 
   const edit = () => {
     const corrections = [...editors.values()].flatMap((editor) => editor.corrections());
-    return { merge: { snippet: text.value, replace: replace.checked, corrections } };
+    return { merge: { snippet: text.value, replace: replace.checked, columns: chooser?.roles(), corrections } };
   };
   const show = (/** @type {Plan} */ { pasted, errors }) => {
     const rows = pasted?.rows ?? [];
+    // The choices stay until the text changes, although a reply with recognized columns has no cells.
+    if (pasted?.table && !chooser) {
+      chooser = columnChooser(pasted.table, readLater);
+      fill(columns, chooser.element);
+      // A complete suggestion is sent with the review, so the rows must show its result.
+      if (chooser.roles()) readLater();
+    }
     const elements = rows.map((row) => {
       const editor = editors.get(row.line) ?? rowEditor(row.line, readLater);
       editors.set(row.line, editor);
@@ -124,12 +168,15 @@ export function pasteFields(zoneId, allProjects) {
   text.addEventListener('input', () => {
     // A correction belongs to a line's number, which may now be another line's.
     editors.clear();
+    chooser = undefined;
+    fill(columns);
     fill(list);
     fill(status);
     readLater();
   });
   replace.addEventListener('change', readLater);
   const hint = 'Lines of a zone file, or a provider’s table or list. @ is each zone. Correct the rows below; changing this text resets them.';
-  const fields = [field('Records', text, hint), h('label', { class: 'check' }, replace, 'Replace the SPF policy and the TTLs'), status, list];
+  const replaceOption = h('label', { class: 'check' }, replace, 'Replace the SPF policy and the TTLs');
+  const fields = [field('Records', text, hint), replaceOption, columns, status, list];
   return { fields, edit };
 }
