@@ -117,16 +117,21 @@ export function pasteFields(zoneId, allProjects) {
   const placeholder = '@ MX 10 mx.mail.example.\n@ TXT "v=spf1 include:spf.mail.example ~all"';
   const text = h('textarea', { required: true, autofocus: true, rows: 8, spellcheck: 'false', autocapitalize: 'off', placeholder });
   const replace = h('input', { type: 'checkbox' });
+  const keepMx = h('input', { type: 'checkbox' });
+  const keepMxOption = h('label', { class: 'check', hidden: true }, keepMx, 'Keep the present MX records');
   const columns = h('div');
   const status = h('div', { class: 'stack tight', role: 'status' });
   const list = h('div', { class: 'stack tight' });
 
   const edit = () => {
     const corrections = [...editors.values()].flatMap((editor) => editor.corrections());
-    return { merge: { snippet: text.value, replace: replace.checked, columns: chooser?.roles(), corrections } };
+    const merge = { snippet: text.value, replace: replace.checked, columns: chooser?.roles(), corrections };
+    return { merge: keepMx.checked && !keepMxOption.hidden ? { ...merge, keep_mx: true } : merge };
   };
   const show = (/** @type {Plan} */ { pasted, errors }) => {
     const rows = pasted?.rows ?? [];
+    // A row has its type as it is written, such as `mx` or `MX Record`.
+    keepMxOption.hidden = !rows.some((row) => /^\s*mx\b/i.test(row.type));
     // The choices stay until the text changes, although a reply with recognized columns has no cells.
     if (pasted?.table && !chooser) {
       chooser = columnChooser(pasted.table, readLater);
@@ -175,8 +180,9 @@ export function pasteFields(zoneId, allProjects) {
     readLater();
   });
   replace.addEventListener('change', readLater);
+  keepMx.addEventListener('change', readLater);
   const hint = 'Lines of a zone file, or a provider’s table or list. @ is each zone. Correct the rows below; changing this text resets them.';
   const replaceOption = h('label', { class: 'check' }, replace, 'Replace the SPF policy and the TTLs');
-  const fields = [field('Records', text, hint), replaceOption, columns, status, list];
+  const fields = [field('Records', text, hint), replaceOption, keepMxOption, columns, status, list];
   return { fields, edit };
 }
