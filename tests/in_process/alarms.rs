@@ -53,6 +53,10 @@ fn silent_server_of_an_idle_pool_is_a_finding_within_two_minutes() {
         let overview = world.api().read("/v2/status/propagation").await;
         let servers = &overview["pools"][0]["nameservers"];
         assert!(servers[0]["error"].is_null() && servers[1]["error"] == "does not answer", "{servers}");
+        let status = world.api().read(&format!("/v2/zones/{zone}/nameservers/status")).await;
+        let errors = status["nameservers"].as_array().unwrap().iter().filter_map(|one| one["error"].as_str());
+        let errors = Vec::from_iter(errors);
+        assert!(errors.len() == 1 && errors[0].ends_with("does not answer"), "{status}");
 
         let world = world.crash_for(Duration::from_secs(1)).await?;
         world.advance(MINUTE * 5).await;

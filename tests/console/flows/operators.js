@@ -117,4 +117,19 @@ export function operatorTests() {
 
   test('no page has a serious accessibility violation, in either theme or width', () =>
     tour((page, name) => inEveryLook(page, (look) => assertAccessible(page, `${name} ${look}`))));
+
+  test('a zone’s page does not call a name server up to date that has stopped since the last change', async (t) => {
+    const relay = await startRelay();
+    const server = await Server.serve('heartbeat.interval = "1s"', relay);
+    t.after(() => server.stop());
+    await open(server, await server.zone('idle.example.'), async (page) => {
+      const chip = (port) => page.getByRole('listitem').filter({ hasText: `:${port}` });
+      await shows(chip(relay.port), 'up to date');
+      relay.silent = true;
+      await shows(chip(relay.port), 'no answer');
+      await shows(chip(server.dnsPort), 'up to date');
+      relay.silent = false;
+      await shows(chip(relay.port), 'up to date');
+    });
+  });
 }

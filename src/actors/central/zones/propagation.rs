@@ -3,14 +3,18 @@
 //! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the underlying errors: those of
 //! targets name internal addresses, and those of masters would let a tenant probe the workers' network.
 
+use std::collections::BTreeMap;
+
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::policy::Target;
 use ordain_domain::pool::{Nameserver, Pool, designate};
-use ordain_domain::service::problems::servers::sources;
+use ordain_domain::service::problems::alarm::Alarm;
+use ordain_domain::service::problems::servers::{ProbeFailure, sources};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::problem::{Problem, Source};
 use ordain_domain::zone::status::Status;
 use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::admin::{alarms, statuses};
 use ordain_store::repo::nameserver_states::{self, NameserverState};
 use ordain_store::repo::refreshes::{self, Refresh};
 use ordain_store::repo::{
@@ -92,12 +96,16 @@ impl CentralService {
     async fn propagation_status(&self, cx: &Cx, zone: &Zone) -> Result<PropagationStatus, Fault> {
         self.allow_zone(cx, Rule::GetZone, zone)?;
         let with_details = self.is_allowed(cx, Rule::GetPool, &Target::default())?;
+        let now = self.clock.now();
         let found = self.store.read(|tx| {
             Box::pin(async move {
                 let (pool, states) =
                     (pools::get(tx, zone.pool_id).await?, nameserver_states::of_zone(tx, zone.id).await?);
+                let database_now = statuses::now(tx, now).await?;
+                let alarms = alarms::raised(tx, database_now).await?;
                 Ok::<_, CentralError>(Observations {
                     states,
+                    alarms,
                     with_details,
                     ..Observations::load(tx, zone, pool).await?
                 })
@@ -126,6 +134,8 @@ struct Observations<'z> {
     zone: &'z Zone,
     pool: Option<Pool>,
     states: Vec<NameserverState>,
+    /// The failed probes of name servers. They show a server that has stopped since the zone's last change.
+    alarms: BTreeMap<String, Alarm>,
     problems: Vec<(Problem, Timestamp)>,
     refresh: Option<Refresh>,
     signing_error: Option<String>,
@@ -160,6 +170,7 @@ impl<'z> Observations<'z> {
             zone,
             pool,
             states: Vec::new(),
+            alarms: BTreeMap::new(),
             problems,
             refresh,
             signing_error,
@@ -178,13 +189,21 @@ impl<'z> Observations<'z> {
             let problem = sources(pool, server)
                 .find_map(|source| self.problems.iter().find(|(one, _)| one.source == source));
             let state = self.states.iter().find(|state| state.nameserver_id == server.id);
+            let error = problem.and_then(|(problem, since)| Some((self.sentence(problem)?, *since)));
             ServerStatus {
                 at: server.at.clone(),
                 seen: state.map(|state| (state.answer, state.seen_at)),
-                error: problem.and_then(|(problem, since)| Some((self.sentence(problem)?, *since))),
+                error: error.or_else(|| self.failed_probe(server)),
             }
         };
         pool.nameservers.iter().map(status).collect()
+    }
+
+    /// Describes a server's failed probe, without the underlying error.
+    fn failed_probe(&self, server: &Nameserver) -> Option<(String, Timestamp)> {
+        let alarm = self.alarms.get(&alarms::subject(server.id))?;
+        let summary = ProbeFailure::from_stored(&alarm.reason).summary;
+        Some((format!("name server {} {summary}", server.at), alarm.since))
     }
 
     fn reason(&self) -> Option<String> {
