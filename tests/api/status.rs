@@ -1,4 +1,4 @@
-//! `/v2/status/…`, `/v2/session`, and the guard against other sites' pages.
+//! `/v2/status/…`, `/v2/session`, the console's completion, and the guard against other sites' pages.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -190,6 +190,7 @@ fn console_is_off_by_default_but_the_guard_is_on() {
         for path in ["/console", "/console/", "/console/login"] {
             world.api().get(path).await.is(404);
         }
+        world.api().post("/console/complete/zone", json!({"name": "example.org"})).await.is(404);
         world.api().get("/console/").await.mentions("console = true");
         let zone = world.api().create_zone("example.org.").await?.id;
         // This request has no body, so a browser sends it without a preflight.
@@ -199,6 +200,29 @@ fn console_is_off_by_default_but_the_guard_is_on() {
             world.api().with_headers(&headers).post_empty(&path).await.refused(403, kind);
         }
         assert_eq!(world.api().zone(&zone).await?.id, zone);
+        Ok(())
+    });
+}
+
+#[test]
+fn console_completes_names_by_the_rules_of_the_client() {
+    run(async {
+        let spec = Spec::all_in_one().with_settings(|settings| settings.api.console = true);
+        let world = World::start(spec).await?;
+        let api = world.api();
+        let zone = api.post("/console/complete/zone", json!({"name": "198.51.100.64/26"})).await;
+        zone.is(200).has("name", "64/26.100.51.198.in-addr.arpa.");
+        let refusal = api.post("/console/complete/zone", json!({"name": "192.168.1/24"})).await;
+        refusal.is(400).mentions("is not a network");
+
+        let typed = json!({"zone": "example.org.", "type": "MX", "names": ["@"], "records": ["10 mail"]});
+        let completed = api.post("/console/complete/records", typed).await;
+        completed
+            .is(200)
+            .has("names", json!(["example.org."]))
+            .has("records", json!(["10 mail.example.org."]));
+        let too_many = json!({"zone": "example.org.", "names": vec!["www"; 1001]});
+        api.post("/console/complete/records", too_many).await.is(400).mentions("at most 1000");
         Ok(())
     });
 }

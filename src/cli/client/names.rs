@@ -3,17 +3,13 @@
 //!
 //! Invariant: an ASCII name with a final dot is never changed.
 
-use std::net::IpAddr;
-
-use anyhow::{Context as _, bail, ensure};
-use ipnet::IpNet;
-use ordain_domain::dns::hostname::parse_zone_name;
+use anyhow::Context as _;
 use ordain_domain::dns::idna::from_typed;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::rdata::parse_seconds;
-use ordain_domain::zone::typed::{self, reverse_name};
+use ordain_domain::zone::typed;
+pub(super) use ordain_domain::zone::typed::hostmaster;
 
-use super::absolute;
 use super::output::printable;
 
 /// Converts the international labels of a name or pattern.
@@ -23,29 +19,12 @@ pub(super) fn ascii(text: &str) -> anyhow::Result<String> {
 
 /// The absolute name of a zone that is given by its name, or by the network of a reverse zone.
 pub(super) fn zone(text: &str) -> anyhow::Result<String> {
-    let is_numeric = text.bytes().all(|b| b.is_ascii_digit() || b == b'.' || b == b'/');
-    if text.contains('/') && !text.ends_with('.') && (is_numeric || text.contains(':')) {
-        let invalid =
-            || format!("{} is not a network such as 192.0.2.0/24 or 2001:db8::/32", printable(text));
-        return reverse_zone(text.parse().ok().with_context(invalid)?);
-    }
-    Ok(absolute(&ascii(text)?))
+    typed::zone(text).map_err(|why| anyhow::anyhow!(printable(&why)))
 }
 
 /// Like [`zone`], for a zone that need not exist.
 pub(in crate::cli) fn new_zone(text: &str) -> anyhow::Result<Name> {
-    ensure!(
-        text.parse::<IpAddr>().is_err(),
-        "{text} is an address; for a reverse zone give its network, such as 192.0.2.0/24"
-    );
-    parse_zone_name(&zone(text)?, "name").map_err(|error| anyhow::anyhow!(printable(&error.explain())))
-}
-
-/// The default contact of a zone. The domain of an address cannot have the slash of an RFC 2317 zone.
-pub(super) fn hostmaster(zone: &Name) -> String {
-    let domain = zone.ancestors().find(|name| !name.as_str().contains('/'));
-    let domain = domain.as_ref().filter(|_| zone.as_str().contains('/')).unwrap_or(zone);
-    format!("hostmaster@{}", domain.as_str().trim_end_matches('.'))
+    typed::new_zone(text).map_err(|why| anyhow::anyhow!(printable(&why)))
 }
 
 /// Converts the international name in an email address.
@@ -75,28 +54,6 @@ pub(super) fn owner(text: &str, kind: Option<&str>, zone: &str) -> anyhow::Resul
         .map_err(|why| anyhow::anyhow!(printable(&why)))
 }
 
-fn reverse_zone(network: IpNet) -> anyhow::Result<String> {
-    ensure!(network == network.trunc(), "{network} has host bits; its network is {}", network.trunc());
-    let (address, length) = (network.addr(), network.prefix_len());
-    let label_bits = if address.is_ipv4() { 8 } else { 4 };
-    match address {
-        _ if length % label_bits == 0 => Ok(reverse_name(address, usize::from(length / label_bits))),
-        IpAddr::V4(first) if length > 24 => {
-            let [.., last] = first.octets();
-            Ok(format!("{last}/{length}.{}", reverse_name(address, 3)))
-        }
-        _ => {
-            let longer = length.next_multiple_of(label_bits);
-            let last = IpNet::new(network.broadcast(), longer)?.trunc();
-            bail!(
-                "a reverse zone ends at a multiple of {label_bits} bits, so {network} takes {} zones: \
-                 {address}/{longer} to {last}",
-                1_u32 << (longer - length)
-            )
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -116,10 +73,10 @@ mod tests {
             ("BÜCHER。Example", "xn--bcher-kva.Example."),
             ("192.0.2.5/24", "192.0.2.5/24 has host bits; its network is 192.0.2.0/24"),
             ("192.0.2/24", "192.0.2/24 is not a network such as 192.0.2.0/24 or 2001:db8::/32"),
-            ("☃.example", "☃.example is not a valid international name"),
         ] {
             assert_eq!(outcome(zone(text)), expected);
         }
+        assert!(outcome(zone("☃.example")).starts_with("☃.example is not a valid international name: "));
         assert!(outcome(zone("10.1.4.0/22")).ends_with("takes 4 zones: 10.1.4.0/24 to 10.1.7.0/24"));
         assert!(outcome(zone("2001:db8::/29")).ends_with("takes 8 zones: 2001:db8::/32 to 2001:dbf::/32"));
     }

@@ -32,6 +32,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "pages.css"
     "lib/alike.js"
     "lib/api.js"
+    "lib/complete.js"
     "lib/copied.js"
     "lib/credential.js"
     "lib/diff.js"

@@ -6,6 +6,7 @@
 //!
 //! Invariants: the console has no privileges and no server-side session. It calls `/v2` with the user's own token.
 
+mod completion;
 mod files;
 pub(super) mod guard;
 mod login;
@@ -65,7 +66,8 @@ pub(super) fn routes(routes: &mut Routes) {
     single_sign_on::routes(routes);
 }
 
-/// Mounts the files. Must follow [`routes`], whose paths it also matches.
+/// Mounts the completion and the files. Must follow [`routes`], whose paths the files also match.
 pub(super) fn configure(config: &mut web::ServiceConfig) {
+    completion::configure(config);
     config.service(web::resource(["/console", "/console/{file:.*}"]).to(files::serve));
 }

@@ -172,7 +172,7 @@ export function editorTests() {
       await click(page, 'New zone');
       await complete(page, { Name: network }, 'Create zone');
       await click(page, 'Add record');
-      await refuses(page, { Name: outside, Values: 'mail.example.org' }, 'Add to changes', `${outside} is not in this zone`);
+      await refuses(page, { Name: outside, Values: 'mail.example.org' }, 'Add to changes', `The address ${outside} does not belong to the zone`);
       await complete(page, { Name: address }, 'Add to changes');
       await applyDraft(page, 'Apply 1 change');
       await server.resolves(name, 'PTR', 'mail.example.org.');
@@ -183,13 +183,15 @@ export function editorTests() {
   test('a new zone’s errors are about what was typed, and a one-label zone needs no contact', () => open(server, '/zones', async (page) => {
     await click(page, 'New zone');
     for (const [Name, message] of [
-      ['10.1.4.0/22', 'takes 4 reverse zones'],
-      ['192.0.2.7/24', 'is not the first address'],
-      ['192.0.2.0', 'Give the network a prefix length'],
-      ['bücher#x.example', 'is neither a domain name nor a network'],
+      ['10.1.4.0/22', '10.1.4.0/22 takes 4 zones'],
+      ['192.0.2.7/24', 'has host bits; its network is 192.0.2.0/24'],
+      ['192.0.2.0', 'for a reverse zone give its network'],
+      // An incomplete network must not become a zone of that literal name.
+      ['192.168.1/24', '192.168.1/24 is not a network'],
+      ['bücher#x.example', 'bücher#x.example is not a valid international name'],
       [MARKUP, MARKUP],
-      [`${'a'.repeat(64)}.example`, 'aa.example” is neither'],
-      ['-a.example', '“-a.example” is neither'],
+      [`${'a'.repeat(64)}.example`, 'a label has at most 63 characters'],
+      ['-a.example', /-a\.example.*inner hyphens/],
     ]) await refuses(page, { Name }, 'Create zone', message);
     await complete(page, { Name: 'lan' }, 'Create zone');
     await server.resolves('lan', 'NS', 'ns1.ordain.test.');

@@ -39,6 +39,7 @@ export function settingsTests() {
       await signIn(page, { Token: admin });
       await save(page, 'ns3.');
       await shows(page.getByRole('alert'), 'ns3. is not a full host name');
+      // A name without a dot is completed as in the editor, and is not published as a top-level domain.
       await save(page, 'ns, ns.example.com');
       await server.resolves('outside.example', 'NS', ...pool, 'ns.outside.example.', 'ns.example.com.');
       await shows(page.getByRole('figure', { name: 'Glue for your registrar' }), 'ns.outside.example. 192.0.2.53');

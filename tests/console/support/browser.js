@@ -49,7 +49,7 @@ async function serveFromDisk(context, server) {
   // Under another name, Chromium would not let a page that came from disk call loopback.
   if (new URL(server.console).hostname !== '127.0.0.1') return;
   const policy = (await fetch(server.console)).headers.get('Content-Security-Policy');
-  await context.route((url) => url.pathname.startsWith('/console/') && !url.pathname.startsWith('/console/login'), (route) => {
+  await context.route((url) => url.pathname.startsWith('/console/') && !/^\/console\/(login|complete\/)/.test(url.pathname), (route) => {
     const name = new URL(route.request().url()).pathname.replace('/console/', '') || 'index.html';
     return route.fulfill({ path: join(ASSETS, name), headers: { 'Content-Security-Policy': policy } });
   });

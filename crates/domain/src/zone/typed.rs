@@ -3,10 +3,12 @@
 //! Invariant: data that the API accepts is never changed.
 
 mod owners;
+mod zones;
 
 use std::net::IpAddr;
 
 pub use self::owners::{owner, reverse_name};
+pub use self::zones::{hostmaster, new_zone, zone};
 use super::record_rules::{check_record, is_text, target_field};
 use crate::dns::idna::{IdnaError, from_typed};
 use crate::dns::rdata::{Text, unescape};

@@ -75,7 +75,8 @@ export function address({ host, port }) {
 export const words = (text) => text.split(/[\s,]+/).filter(Boolean);
 
 /**
- * Adds the final dot, and writes international labels in their `xn--` form.
+ * Adds the final dot, and writes international labels in their `xn--` form. This is for searches and comparisons: the
+ * server completes the names that are stored.
  * @param {string} name
  */
 export function absolute(name) {
@@ -92,18 +93,7 @@ export function absolute(name) {
 export const isWithin = (name, zone) => `.${name}`.toLowerCase().endsWith(`.${zone}`.toLowerCase());
 
 /**
- * Completes a name that is typed within a zone: `www`, `www.example.org` or `@`.
- * @param {string} typed
- * @param {string} zone
- */
-export function qualified(typed, zone) {
-  if (['', '@'].includes(typed.trim())) return zone;
-  const name = absolute(typed);
-  return typed.trim().endsWith('.') || isWithin(name, zone) ? name : name + zone;
-}
-
-/**
- * The inverse of `qualified`.
+ * A name relative to its zone, or `@` for the zone itself.
  * @param {string} name
  * @param {string} zone
  */
@@ -134,7 +124,8 @@ export function pattern(text, before = '*') {
  */
 export function patternWithin(text, zone) {
   if (text === '' || text.includes('*')) return pattern(text);
-  if (text === '@' || isWithin(absolute(text), zone)) return literal(qualified(text, zone));
+  if (text === '@') return literal(zone);
+  if (isWithin(absolute(text), zone)) return literal(absolute(text));
   // The text may run on into the zone's name, as `www.exam` does.
   const labels = absolute(text).slice(0, -1).split('.');
   const end = labels.findIndex((_, at) => at > 0 && zone.toLowerCase().startsWith(labels.slice(at).join('.').toLowerCase()));

@@ -2,8 +2,9 @@
 
 /** @import {Finding, Findings, Page, Plan, Zone} from '../../types.js' */
 import { HOW_TO_FORCE, finished, request } from '../lib/api.js';
+import { completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { absolute, count } from '../lib/format.js';
+import { count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, empty, field, input, notice } from '../lib/ui.js';
 import { hiddenInParent } from '../zone/warnings.js';
@@ -116,7 +117,10 @@ async function take(file, element, options) {
     return isOnly || result.total_errors || !result.total_warnings ? details
       : h('details', {}, h('summary', {}, `Warnings of ${file.name}`), h('div', { class: 'stack tight' }, details));
   };
-  const planFile = () => request('POST', 'v2/zones/tasks/plan', { query: { ...query, file_name: file.name }, body: file, allProjects });
+  const planFile = async () => {
+    const name = query.name && (await completeZone(query.name)).name;
+    return request('POST', 'v2/zones/tasks/plan', { query: { ...query, name, file_name: file.name }, body: file, allProjects });
+  };
   fill(element, notice('busy', `Reading ${file.name}…`));
   try {
     await file.slice(0, 1).arrayBuffer().catch(() => Promise.reject(new Error('It is a folder, or has changed since it was chosen.')));
@@ -174,7 +178,7 @@ export async function importPage({ session, query, signal }) {
   let [queue, waiting] = [Promise.resolve(), 0];
   const run = (/** @type {File[]} */ chosen) => {
     const isOnly = chosen.length === 1 && waiting === 0;
-    const target = zone ? { zone_id: zone.id } : { name: chosen.length === 1 && name.value.trim() ? absolute(name.value) : '' };
+    const target = zone ? { zone_id: zone.id } : { name: chosen.length === 1 ? name.value.trim() : '' };
     if (waiting === 0) fill(results);
     for (const file of chosen) {
       const element = h('div', { class: 'stack tight', role: 'group', 'aria-label': file.name }, notice('', `${file.name} is waiting.`));

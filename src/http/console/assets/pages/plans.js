@@ -250,11 +250,11 @@ export function reviewPlans(given) {
  * returns to what was typed.
  * @param {string} title
  * @param {import('../lib/dom.js').Child} fields
- * @param {() => Omit<Review, 'title'>} read
+ * @param {() => Omit<Review, 'title'> | Promise<Omit<Review, 'title'>>} read
  */
 export function askAndReview(title, fields, read) {
-  dialog(title, (close) => form(fields, [button('Cancel', close), submit('Review')], () => {
-    const review = read();
+  dialog(title, (close) => form(fields, [button('Cancel', close), submit('Review')], async () => {
+    const review = await read();
     const applied = () => {
       close();
       review.applied();

@@ -2,8 +2,9 @@
 
 /** @import {Session, Token, TokenRule, Zone} from '../../types.js' */
 import { request } from '../lib/api.js';
+import { completePatterns, completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { absolute, isWithin, literal, qualified, words } from '../lib/format.js';
+import { isWithin, literal, words } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { keepOnExpiry, restore, valuesOf } from '../lib/resume.js';
 import { ask, button, field, iconButton, input, select } from '../lib/ui.js';
@@ -28,14 +29,14 @@ async function ruleOf({ zone: given = '', access, names = '', types = '' }) {
   /** @type {Zone[]} */
   const found = /^[\da-f-]{36}$/.test(given.trim())
     ? [await request('GET', `v2/zones/${given.trim()}`)]
-    : (await request('GET', 'v2/zones', { query: { name: literal(absolute(given)) } })).zones;
+    : (await request('GET', 'v2/zones', { query: { name: literal((await completeZone(given)).name) } })).zones;
   const [zone] = found;
   if (!zone) throw new Error(`This project has no zone ${given}`);
   if (found.length > 1) throw new Error(`Several zones are named ${given}. Enter the id of one: ${found.map(({ id }) => id).join(', ')}`);
   if (access === 'read') return { zone_id: zone.id, names: null, types: [] };
   if (access === 'acme') return { zone_id: zone.id, names: ['_acme-challenge.*'], types: ['TXT'] };
   if (access === 'all') return { zone_id: zone.id, names: null, types: null };
-  const patterns = words(names).map((name) => (name.endsWith('*') ? name : qualified(name, zone.name)));
+  const patterns = await completePatterns(zone.name, names);
   const outside = patterns.find((name) => !name.includes('*') && !isWithin(name, zone.name));
   if (outside) throw new Error(`${outside} is not in the zone ${zone.name}`);
   const kinds = words(types.toUpperCase());

@@ -3,13 +3,13 @@
 /** @import {Page, Session, Zone} from '../../types.js' */
 /** @import {Child} from '../lib/dom.js' */
 import { request } from '../lib/api.js';
+import { completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { absolute, pattern, time, words } from '../lib/format.js';
+import { pattern, time, words } from '../lib/format.js';
 import { asciiRemark, internationalFilter, readable } from '../lib/idn.js';
 import { paged, searchBox } from '../lib/live.js';
 import { naturally, pageOf, sortedPage } from '../lib/order.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
-import { reverseZone } from '../lib/reverse.js';
 import { ask, badge, button, empty, field, input, select, table } from '../lib/ui.js';
 import { isOfOtherProject, mayCreateZone } from '../zone/access.js';
 import { dnssecBadge } from '../zone/dnssec.js';
@@ -21,22 +21,7 @@ import { acceptDrops, importFiles } from './import.js';
 import { askAndReview } from './plans.js';
 import { tickedZones } from './ticked.js';
 
-/**
- * The name of the zone for a typed name or network. Throws if no zone can have it.
- * @param {string} typed
- */
-function zoneName(typed) {
-  const name = reverseZone(typed.trim()) ?? absolute(typed);
-  // Otherwise the API would complain about the contact, which is made from the name.
-  if (!/^((?!-)[\w/-]{1,63}(?<!-)\.)+$/.test(name)) throw new Error(`“${typed}” is neither a domain name nor a network.`);
-  return name;
-}
-
-/**
- * The default contact. Its domain leaves out labels that a host name cannot have, such as the first of RFC 2317.
- * @param {string} zone
- */
-const hostmaster = (zone) => `hostmaster@${zone.replace(/^.*[/_][^.]*\./, '').slice(0, -1) || 'localhost'}`;
+const NETWORK_HINT = 'Or a network, such as 192.0.2.0/24, for its reverse zone.';
 
 /** @param {Record<string, string>} [saved] What was typed before the session ended. */
 function createZone(saved) {
@@ -46,27 +31,26 @@ function createZone(saved) {
   const description = input({ maxlength: 160 });
   const emailField = field('Contact email', email, 'Published in the SOA record.');
   const mastersField = field('Masters', masters, 'The servers to transfer the zone from.');
-  const result = h('div');
+  const result = h('div', {}, NETWORK_HINT);
   restore({ name, type, email, masters, description }, saved);
-  const update = () => {
+  const update = async () => {
     emailField.hidden = email.disabled = masters.required = type.value === 'SECONDARY';
     mastersField.hidden = !emailField.hidden;
-    fill(result, 'Or a network, such as 192.0.2.0/24, for its reverse zone.');
-    try {
-      const zone = zoneName(name.value.trim() || name.placeholder);
-      email.placeholder = hostmaster(zone);
-      if (name.value.trim() && !zone.startsWith(name.value.trim())) fill(result, h('code', {}, zone));
-    } catch {
-      // The name is not complete yet. Submitting it shows the error.
-    }
+    const typed = name.value.trim();
+    // The name may not be complete yet. Submitting it shows the error.
+    const zone = await completeZone(typed || name.placeholder).catch(() => null);
+    if (typed !== name.value.trim()) return;
+    if (zone) email.placeholder = zone.email;
+    fill(result, zone && !zone.name.startsWith(typed) ? h('code', {}, zone.name) : NETWORK_HINT);
   };
   name.addEventListener('input', update);
   type.addEventListener('change', update);
   update();
   const fields = [field('Name', name, result), field('Type', type), emailField, mastersField, field('Description', description)];
   const opened = ask({ title: 'New zone', label: 'Create zone' }, fields, async () => {
-    const own = type.value === 'PRIMARY' ? { email: email.value || email.placeholder } : { masters: words(masters.value) };
-    const body = { name: zoneName(name.value), type: type.value, description: description.value || null, ...own };
+    const zone = await completeZone(name.value);
+    const own = type.value === 'PRIMARY' ? { email: email.value || zone.email } : { masters: words(masters.value) };
+    const body = { name: zone.name, type: type.value, description: description.value || null, ...own };
     location.hash = `#/zones/${(await request('POST', 'v2/zones', { body })).id}`;
   });
   keepOnExpiry(opened, () => valuesOf({ name, type, email, masters, description }));
@@ -78,9 +62,9 @@ function createZone(saved) {
  */
 export function cloneZone(source, target) {
   const typed = input({ required: true, autofocus: true, placeholder: 'example.org' });
-  askAndReview(`Clone ${readable(source.name)}`, field('Name of the new zone', typed, 'It gets the same records, with their names and targets renamed.'), () => {
-    const name = zoneName(typed.value);
-    return { ...target, edit: { copy: { name } }, newZone: { name, email: hostmaster(name), ttl: source.ttl } };
+  askAndReview(`Clone ${readable(source.name)}`, field('Name of the new zone', typed, 'It gets the same records, with their names and targets renamed.'), async () => {
+    const { name, email } = await completeZone(typed.value);
+    return { ...target, edit: { copy: { name } }, newZone: { name, email, ttl: source.ttl } };
   });
 }
 

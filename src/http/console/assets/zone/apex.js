@@ -1,11 +1,11 @@
 // The settings of a zone's apex: the name servers for the registrar, further NS records, and the SOA timers.
 
 /** @import {NsRecords, Soa, Timer, ZonePage} from '../../types.js' */
+import { completeValues } from '../lib/complete.js';
 import { h } from '../lib/dom.js';
 import { number, ttlText, words } from '../lib/format.js';
 import { live } from '../lib/live.js';
 import { card, field, form, input, notice, snippet, submit, toast } from '../lib/ui.js';
-import { completed } from './record-types.js';
 
 /** @type {[Timer, label: string, meaning: string][]} */
 const TIMERS = [
@@ -29,7 +29,7 @@ export function nameServersCard({ session, zone, call, changed, signal }) {
         extra = now;
         throw new Error(`Conflict: someone else changed them to “${now.join(', ')}”. Save again to overwrite that.`);
       }
-      await call('PUT', '/ns', { body: { extra: words(names.value).map((host) => completed('NS', host, zone.name)) } });
+      await call('PUT', '/ns', { body: { extra: await completeValues(zone.name, 'NS', words(names.value)) } });
       toast('Saved');
       changed();
       await region.reload();

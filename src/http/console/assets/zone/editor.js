@@ -3,17 +3,18 @@
 /** @import {Edit, Recordset, ZonePage} from '../../types.js' */
 /** @import {Draft} from './draft.js' */
 import { ApiError } from '../lib/api.js';
+import { completeName, completeValues } from '../lib/complete.js';
 import { fill, h } from '../lib/dom.js';
-import { literal, qualified, shortened } from '../lib/format.js';
+import { literal, shortened } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { keepOnExpiry, restore, valuesOf } from '../lib/resume.js';
-import { isReverse, reverseName } from '../lib/reverse.js';
+import { isReverse } from '../lib/reverse.js';
 import { ask, field, input, notice, select, toast } from '../lib/ui.js';
 import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
 import { ADDRESS_TYPES } from './alias.js';
 import { itemOf, keyOf, listRecordsets, stored } from './draft.js';
 import { unwrapped, withOneDmarcPolicy, withOnePolicy } from './mail.js';
-import { TYPES, completed } from './record-types.js';
+import { TYPES } from './record-types.js';
 import { valuesEditor } from './values.js';
 
 const SINGLE_VALUED = ['ALIAS', 'CNAME', 'DNAME'];
@@ -109,6 +110,19 @@ async function moved(page, draft, edit, set) {
   return [{ ...target, new: edit.new, from: edit.from ?? (edit.old ? [keyOf(edit)] : []) }, { ...edit, new: null }];
 }
 
+/**
+ * Completes the lines that the user has typed. The stored values keep their spelling.
+ * @param {string} zone
+ * @param {string} type
+ * @param {string[]} lines
+ * @param {string[]} held
+ */
+async function completeLines(zone, type, lines, held) {
+  const fresh = lines.filter((line) => !held.includes(line));
+  const completed = await completeValues(zone, type, fresh);
+  return lines.map((line) => completed[fresh.indexOf(line)] ?? line);
+}
+
 /** @param {Edit} edit */
 const linesOf = (edit, prefix = '') => edit.new?.records.map((record) => h('code', { class: 'line' }, prefix + record));
 
@@ -134,11 +148,11 @@ export function openEditor(page, draft, start, saved) {
   const values = valuesEditor(type.value, saved?.lines ?? content?.records ?? []);
   if (start) values.element.querySelector('input, textarea')?.setAttribute('autofocus', '');
 
-  /** Throws for an address outside the zone. */
-  const wanted = () => {
-    if (start && name.value === name.defaultValue) return { name: start.name, type: type.value };
-    const reversed = (isReverse(zone.name) || type.value === 'PTR') && reverseName(name.value.trim(), zone.name);
-    return { name: reversed || qualified(name.value, zone.name), type: type.value };
+  /** Rejects for an address outside the zone. */
+  const wanted = async () => {
+    const chosen = type.value;
+    if (start && name.value === name.defaultValue) return { name: start.name, type: chosen };
+    return { name: await completeName(zone.name, name.value, chosen), type: chosen };
   };
   const isMoved = (/** @type {{name: string, type: string}} */ set) => !!start && keyOf(set) !== keyOf(start);
   const [fullName, remark, displacement] = [h('div'), h('div'), h('div', { class: 'displacement' })];
@@ -172,7 +186,7 @@ export function openEditor(page, draft, start, saved) {
     fill(remark, notice('', h('div', {}, effect, linesOf(earlier))));
     if (earlier.new.ttl) ttl.placeholder = `${earlier.new.ttl} (as now)`;
   };
-  const explain = () => {
+  const explain = async () => {
     const own = (lookups += 1);
     clearTimeout(timer);
     fill(remark);
@@ -180,7 +194,8 @@ export function openEditor(page, draft, start, saved) {
     shownRivals = '';
     ttl.placeholder = `${zone.ttl} (the zone’s)`;
     try {
-      const set = wanted();
+      const set = await wanted();
+      if (own !== lookups) return;
       fill(fullName, h('code', {}, set.name));
       if (start && isMoved(set)) {
         const effect = set.type === start.type ? 'renames' : 'replaces';
@@ -189,7 +204,7 @@ export function openEditor(page, draft, start, saved) {
       // Only a remark. Submitting repeats the lookup, and shows its error.
       timer = setTimeout(() => lookUp(set, own).catch(() => null), 300);
     } catch (error) {
-      fill(fullName, error instanceof Error && error.message);
+      if (own === lookups) fill(fullName, error instanceof Error && error.message);
     }
   };
   name.addEventListener('input', explain);
@@ -210,10 +225,10 @@ export function openEditor(page, draft, start, saved) {
     displacement,
     h('div', { class: 'pair' }, field('TTL in seconds', ttl), field('Description', description)),
   ], async (close) => {
-    const set = wanted();
+    const set = await wanted();
     if (!isCoveredByRules(page, set)) throw new Error(`The rules of your token do not cover ${set.type} records at ${set.name}`);
     const held = (set.type === start?.type && content?.records) || [];
-    const typed = unwrapped(set, values.read(), held).map((line) => (held.includes(line) ? line : completed(set.type, line, zone.name)));
+    const typed = await completeLines(zone.name, set.type, unwrapped(set, values.read(), held), held);
     if (typed.length === 0) throw new Error('Enter at least one value.');
     const earlier = start ?? await present(page, draft, set);
     const kept = start ? null : earlier.new;

@@ -1,6 +1,4 @@
-// Help for each record type, and the completion of what people commonly leave out.
-
-import { absolute, qualified } from '../lib/format.js';
+// Help for each record type.
 
 /**
  * The purpose, the fields and an example of each type, most common first.
@@ -37,33 +35,3 @@ export const TYPES = {
 
 /** @type {(typeof TYPES)[string]} */
 export const OTHER_TYPE = ['Any type can be written in the generic form of RFC 3597.', '\\# length hex', '\\# 2 abcd'];
-
-const ENDS_IN_HOST = ['ALIAS', 'CNAME', 'DNAME', 'MX', 'NS', 'PTR', 'SRV'];
-const MAX_STRING_OCTETS = 255;
-
-/**
- * Turns plain text into quoted strings of at most 255 octets, without splitting a character.
- * @param {string} text
- */
-function quoted(text) {
-  const [strings, encoder] = [/** @type {string[]} */ ([]), new TextEncoder()];
-  for (let rest = text; rest !== '';) {
-    const { read } = encoder.encodeInto(rest, new Uint8Array(MAX_STRING_OCTETS));
-    strings.push(`"${rest.slice(0, read).replace(/["\\]/g, '\\$&')}"`);
-    rest = rest.slice(read);
-  }
-  return strings.join(' ');
-}
-
-/**
- * Completes one typed value. A host name without any dot lies in the zone; one with dots gets its final dot.
- * @param {string} type
- * @param {string} value
- * @param {string} zone
- */
-export function completed(type, value, zone) {
-  if (value.startsWith('\\# ')) return value;
-  if (type === 'TXT' || type === 'SPF') return value.startsWith('"') ? value : quoted(value);
-  if (!ENDS_IN_HOST.includes(type)) return value;
-  return value.replace(/\S*[^\s\d.]\d*$/, (host) => (host.includes('.') ? absolute(host) : qualified(host, zone)));
-}
