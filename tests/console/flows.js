@@ -9,6 +9,7 @@ import { editTests } from './flows/edits.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
 import { layoutTests } from './flows/layout.js';
+import { lostResponseTests } from './flows/lost-responses.js';
 import { manyZoneTests } from './flows/many-zones.js';
 import { operatorTests } from './flows/operators.js';
 import { pasteTests } from './flows/paste.js';
@@ -28,6 +29,7 @@ describe('the console', () => {
   describe('bulk changes', bulkTests);
   describe('many zones', manyZoneTests);
   describe('edits', editTests);
+  describe('lost responses', lostResponseTests);
   describe('paste', pasteTests);
   describe('search', searchTests);
   describe('editor', editorTests);

@@ -75,8 +75,16 @@ class ProxyError extends Error {
     // A page can read neither the status nor the location of a redirect.
     const answer = type === 'opaqueredirect' ? 'a redirect. Reload the page.' : `status ${status}. ${PROXY_ADVICE[status] ?? ''}`;
     super(`A proxy answered ${method} ${url.origin}${url.pathname} with ${answer}`.trim());
+    this.status = type === 'opaqueredirect' ? 302 : status;
   }
 }
+
+/**
+ * Whether a request may have taken effect although it has failed: its response is lost, or the server has timed out.
+ * @param {unknown} error
+ */
+export const mayHaveSucceeded = (error) =>
+  (error instanceof ApiError || error instanceof ProxyError) && (error.status === 0 || error.status >= 500);
 
 /**
  * The API's own responses have a request id, JSON or a zone file.
@@ -121,14 +129,15 @@ export async function request(method, path, { query = {}, body, allProjects, sig
   if (allProjects) headers.set('X-Auth-All-Projects', 'true');
   if (body) headers.set('Content-Type', body instanceof Blob ? 'text/dns' : 'application/json');
   const payload = body instanceof Blob ? body : JSON.stringify(body);
+  const disconnected = () => {
+    signal?.throwIfAborted();
+    throw new ApiError(0, {});
+  };
   for (let retries = 0; ; retries += 1) {
-    const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store', redirect: 'manual' }).catch(() => {
-      signal?.throwIfAborted();
-      throw new ApiError(0, {});
-    });
+    const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store', redirect: 'manual' }).catch(disconnected);
     if (response.status === 204) return null;
     if (response.ok && isFromApi(response)) {
-      return response.headers.get('Content-Type')?.startsWith('text/dns') ? response.blob() : response.json();
+      return (response.headers.get('Content-Type')?.startsWith('text/dns') ? response.blob() : response.json()).catch(disconnected);
     }
     const wait = Number(response.headers.get('Retry-After') ?? Infinity);
     if (method === 'GET' && retries < MAX_RETRIES && wait <= MAX_RETRY_SECONDS) {

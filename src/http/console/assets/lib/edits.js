@@ -1,10 +1,13 @@
-// The ids of edits of many zones, and the requests for lists of changes.
+// The ids of edits, the request that applies a change set, and the requests for lists of changes.
 
-/** @import {UserChange} from '../../types.js' */
-import { request } from './api.js';
+/** @import {Remarks, UserChange, Violation} from '../../types.js' */
+import { ApiError, mayHaveSucceeded, request, sleep } from './api.js';
 
 /** How many further pages of 100 changes are read to complete the edits of one page. */
 const MAX_EXTRA_PAGES = 20;
+/** The pauses before each search for a change set without a response, which the server may still be applying. */
+const LOOKUP_DELAYS_MILLISECONDS = [0, 1000, 2000];
+const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
 /** Twelve random digits, and three that count the undos since the original edit. */
 export const newEditId = () =>
@@ -60,4 +63,40 @@ export async function zonesOfEdit(id, allProjects) {
     marker = page.marker;
   }
   return [...zones.values()].reverse();
+}
+
+/**
+ * Whether an item of a change set was refused because its recordset has changed since it was read.
+ * @param {Violation} violation
+ */
+export const isConflict = ({ validator }) => CONFLICTS.includes(validator);
+
+/** A change set that has neither a response nor an entry in the history. */
+export class UnconfirmedError extends Error {}
+
+/**
+ * Applies a change set. If the response is lost, the history shows whether it was applied.
+ * @param {string} zoneId
+ * @param {object} body
+ * @param {{editId: string, allProjects: boolean}} options A repetition must have the same id.
+ * @returns {Promise<Remarks | null>} Null if the change set was applied, and its response is lost.
+ */
+export async function applyChangeset(zoneId, body, { editId, allProjects }) {
+  // Null if the history cannot be read.
+  const isInHistory = () => zonesOfEdit(editId, allProjects).then((zones) => zones.some(({ id }) => id === zoneId), () => null);
+  try {
+    return await request('POST', `v2/zones/${zoneId}/changesets`, { query: { edit_id: editId }, body, allProjects });
+  } catch (error) {
+    // The conflict may be with an earlier attempt. Browsers also repeat a request by themselves if its connection breaks.
+    if (error instanceof ApiError && error.violations.some(isConflict) && await isInHistory()) return null;
+    if (!mayHaveSucceeded(error)) throw error;
+    let isApplied = null;
+    for (const delay of LOOKUP_DELAYS_MILLISECONDS) {
+      await sleep(delay);
+      isApplied = await isInHistory();
+      if (isApplied) return null;
+    }
+    const outcome = isApplied === null ? 'It is not known whether this was applied.' : 'So far, the history does not have this change.';
+    throw new UnconfirmedError(`${/** @type {Error} */ (error).message}\n${outcome} It is safe to try again.`, { cause: error });
+  }
 }

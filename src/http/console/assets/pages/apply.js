@@ -4,12 +4,11 @@
 import { ApiError, request } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
+import { applyChangeset, isConflict, newEditId } from '../lib/edits.js';
 import { count, inConsoleTerms, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, dialog, failure, field, form, input, notice, submit } from '../lib/ui.js';
 import { remarksView } from '../zone/warnings.js';
-
-const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
 /** @param {Plan} plan */
 export function summary({ summary: amounts }) {
@@ -37,6 +36,7 @@ function located({ differences }, { path: [, item, , record], message }) {
  * @param {(plan: Plan) => unknown} applied
  */
 export function openPlan(file, first, allProjects, applied) {
+  const editId = newEditId();
   const keep = h('input', { type: 'checkbox' });
   const ignore = input({ placeholder: '_acme-challenge.*:TXT' });
   const [result, apply] = [h('div', { class: 'stack' }), submit('')];
@@ -87,10 +87,10 @@ export function openPlan(file, first, allProjects, applied) {
     if (planned !== JSON.stringify(options())) throw new Error('Nothing was applied, because the options have changed. Check the plan, and apply it again.');
     const sent = plan;
     try {
-      await request('POST', `v2/zones/${sent.zone_id}/changesets`, { body: sent.changeset ?? {}, allProjects });
+      await applyChangeset(sent.zone_id ?? '', sent.changeset ?? {}, { editId, allProjects });
     } catch (error) {
       if (!(error instanceof ApiError && error.type === 'invalid_changeset')) throw error;
-      if (!error.violations.some(({ validator }) => CONFLICTS.includes(validator))) {
+      if (!error.violations.some(isConflict)) {
         throw new Error(['Nothing was applied.', ...error.violations.map((one) => located(sent, one))].join('\n'), { cause: error });
       }
       await replan();

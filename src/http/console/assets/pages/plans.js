@@ -5,7 +5,7 @@ import { alike, effects } from '../lib/alike.js';
 import { ApiError, request, sleep } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
-import { newEditId } from '../lib/edits.js';
+import { UnconfirmedError, applyChangeset, isConflict, newEditId } from '../lib/edits.js';
 import { count, inConsoleTerms } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { badge, button, dialog, form, notice, submit, toast } from '../lib/ui.js';
@@ -31,8 +31,7 @@ import { notesView, warningText } from '../zone/warnings.js';
  * @property {string} [error]
  */
 
-const TONES = { Failed: 'bad', Planned: 'busy', Applied: 'good', Unchanged: '' };
-const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
+const TONES = { Failed: 'bad', Unconfirmed: 'warn', Planned: 'busy', Applied: 'good', Unchanged: '' };
 const MAX_NAMED_ZONES = 10;
 const CONCURRENT_ZONES = 4;
 /** How often a plan is asked for again while the server is busy. */
@@ -48,7 +47,7 @@ const sentence = ({ line, message }) =>
  */
 function explained(error, plan) {
   if (!(error instanceof ApiError && error.type === 'invalid_changeset')) return error instanceof Error ? error.message : String(error);
-  if (error.violations.some(({ validator }) => CONFLICTS.includes(validator))) return 'Someone else has changed these records meanwhile.';
+  if (error.violations.some(isConflict)) return 'Someone else has changed these records meanwhile.';
   return error.violations.map(({ path, message }) => {
     const about = plan?.differences[Number(path[1])];
     return about ? `${about.name} ${about.type}: ${message}` : message;
@@ -56,7 +55,7 @@ function explained(error, plan) {
 }
 
 /**
- * @param {Review} review
+ * @param {Review & {editId: string}} review
  * @param {Outcome} outcome
  * @param {boolean} isDryRun
  */
@@ -64,13 +63,17 @@ async function send({ allProjects, editId }, outcome, isDryRun) {
   const { plan } = outcome;
   if (!plan?.changeset || !plan.zone_id) return;
   const body = { ...plan.changeset, dry_run: isDryRun };
-  const done = await request('POST', `v2/zones/${plan.zone_id}/changesets`, { query: { edit_id: editId }, body, allProjects });
+  const done = isDryRun
+    ? await request('POST', `v2/zones/${plan.zone_id}/changesets`, { query: { edit_id: editId }, body, allProjects })
+    : await applyChangeset(plan.zone_id, body, { editId, allProjects });
+  // Without a response, the remarks of the dry run stay.
+  if (!done) return;
   outcome.warnings = done.warnings ?? [];
   outcome.notes = done.notes;
 }
 
 /**
- * @param {Review} review
+ * @param {Review & {editId: string}} review
  * @param {Outcome} outcome
  * @returns {Promise<void>}
  */
@@ -95,7 +98,7 @@ async function planZone(review, outcome, retries = 0) {
 }
 
 /**
- * @param {Review} review
+ * @param {Review & {editId: string}} review
  * @param {Outcome} outcome
  */
 async function applyZone(review, outcome) {
@@ -103,7 +106,7 @@ async function applyZone(review, outcome) {
   const isNew = plan?.zone_id === null;
   if (isNew) plan.zone_id = (await request('POST', 'v2/zones', { body: review.newZone })).id;
   await send(review, outcome, false).catch((error) => {
-    throw isNew ? new Error(`The zone was created, but its records were not copied.\n${explained(error, plan)}`) : error;
+    throw isNew && !(error instanceof UnconfirmedError) ? new Error(`The zone was created, but its records were not copied.\n${explained(error, plan)}`) : error;
   });
   outcome.state = 'Applied';
 }
@@ -203,7 +206,8 @@ export function reviewPlans(given) {
           // Closing the dialog stops the run after the zones that have begun.
           if (opened.open) await step(outcome);
         } catch (error) {
-          Object.assign(outcome, { state: 'Failed', error: explained(error, outcome.plan) });
+          const state = error instanceof UnconfirmedError ? 'Unconfirmed' : 'Failed';
+          Object.assign(outcome, { state, error: explained(error, outcome.plan) });
         }
         progress.value += 1;
       }
@@ -217,8 +221,8 @@ export function reviewPlans(given) {
     fill(notes, notesView(byZones(outcomes, noteTexts)));
     apply.textContent = `Apply to ${count(planned, 'zone')}`;
     apply.hidden = apply.disabled = planned === 0;
-    again.hidden = having('Failed').length === 0;
-    leave.textContent = having('Applied').length > 0 ? 'Done' : 'Cancel';
+    again.hidden = having('Failed').length + having('Unconfirmed').length === 0;
+    leave.textContent = having('Applied').length + having('Unconfirmed').length > 0 ? 'Done' : 'Cancel';
     leave.focus({ preventScroll: true });
   };
   const planAll = () => {
@@ -236,7 +240,9 @@ export function reviewPlans(given) {
     await each('Changing', having('Planned'), (outcome) => applyZone(review, outcome));
     if (!opened.open) {
       const [failed, skipped] = [having('Failed').length, having('Planned').length];
-      toast(`${count(having('Applied').length, 'zone')} applied, ${failed} failed, ${skipped} skipped`, failed + skipped > 0 ? 'bad' : '');
+      const unconfirmed = having('Unconfirmed').length;
+      const totals = `${count(having('Applied').length, 'zone')} applied, ${failed} failed, ${skipped} skipped`;
+      toast(unconfirmed > 0 ? `${totals}, ${unconfirmed} unconfirmed` : totals, failed + skipped + unconfirmed > 0 ? 'bad' : '');
     }
     // The form below keeps its input if nothing has changed. A failed copy may still have created its zone.
     if (having('Applied').length === 0 && !review.newZone) return;

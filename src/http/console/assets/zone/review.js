@@ -5,12 +5,11 @@
 import { ApiError } from '../lib/api.js';
 import { diff, isSame } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
+import { applyChangeset, isConflict, newEditId } from '../lib/edits.js';
 import { count } from '../lib/format.js';
 import { button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { itemOf, stored } from './draft.js';
 import { remarksView } from './warnings.js';
-
-const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
 /**
  * @param {ZonePage} page
@@ -19,6 +18,7 @@ const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_records
 export function openReview(page, draft) {
   /** @type {Map<Edit, {theirs: Recordset | null} | {messages: string[]}>} */
   const refused = new Map();
+  const editId = newEditId();
   const list = h('div', { class: 'stack' });
   const apply = submit('');
   apply.autofocus = true;
@@ -67,6 +67,16 @@ export function openReview(page, draft) {
       apply.textContent = `Apply ${count(draft.edits.length, 'change')}`;
       apply.disabled = draft.edits.some((edit) => 'theirs' in (refused.get(edit) ?? {}));
     };
+    const isInEffect = (/** @type {Edit} */ edit) => {
+      const problem = refused.get(edit);
+      return !!problem && 'theirs' in problem && isSame(problem.theirs, edit.new);
+    };
+    const finish = (/** @type {string} */ outcome) => {
+      close();
+      draft.replace([]);
+      page.changed();
+      toast(outcome);
+    };
     draw();
     check();
     const hint = h('p', { class: 'hint' }, 'These are applied together, or not at all.');
@@ -76,23 +86,26 @@ export function openReview(page, draft) {
       const edits = draft.edits;
       refused.clear();
       try {
-        await page.call('POST', '/changesets', { body: { changes: edits.map(itemOf) } });
+        await applyChangeset(page.zone.id, { changes: edits.map(itemOf) }, { editId, allProjects: page.allProjects });
       } catch (error) {
         if (!(error instanceof ApiError && error.type === 'invalid_changeset')) throw error;
         for (const [at, edit] of edits.entries()) {
           const own = error.violations.filter(({ path }) => path[1] === at);
-          if (own.some(({ validator }) => CONFLICTS.includes(validator))) refused.set(edit, { theirs: await stored(page, edit) });
+          if (own.some(isConflict)) refused.set(edit, { theirs: await stored(page, edit) });
           else if (own.length > 0) refused.set(edit, { messages: own.map(({ message }) => message) });
         }
         if (refused.size === 0) throw error;
+        // An edit that the zone has already is no conflict. An earlier review may have applied it, and lost the response.
+        const remaining = edits.filter((edit) => !isInEffect(edit));
+        if (remaining.length === 0) return finish('The zone has these changes already');
+        if (remaining.length < edits.length) draft.replace(remaining);
         draw();
         list.querySelector('button')?.focus();
-        throw new Error('Nothing was applied.', { cause: error });
+        const dropped = edits.length - remaining.length;
+        const outcome = dropped > 0 ? `The zone has ${count(dropped, 'change')} of these already. The others were not applied.` : 'Nothing was applied.';
+        throw new Error(outcome, { cause: error });
       }
-      close();
-      draft.replace([]);
-      page.changed();
-      toast(`Applied ${count(edits.length, 'change')}`);
+      return finish(`Applied ${count(edits.length, 'change')}`);
     });
   }, 'wide');
 }
