@@ -91,6 +91,23 @@ export function recordTests() {
     });
   });
 
+  test('a conflict can keep both changes, and keeping theirs drops a whole rename', async () => {
+    const zone = await server.zone('both.example.', [['pool', 'A', '192.0.2.1', '192.0.2.2'], ['before', 'A', '192.0.2.1']]);
+    await open(server, zone, async (page) => {
+      await editRecord(page, 'pool A', { Values: '192.0.2.2\n192.0.2.3' });
+      await editRecord(page, 'before A', { Name: 'after' });
+      await server.upsert(zone, 'both.example.', [['pool', 'A', '192.0.2.1', '192.0.2.2', '192.0.2.4'], ['before', 'A', '192.0.2.9']]);
+      await click(page, 'Review');
+      await click(page, 'Apply 3 changes');
+      await click(page, 'Keep both');
+      await click(page, 'Keep theirs');
+      await complete(page, {}, 'Apply 1 change');
+      await server.resolves('pool.both.example', 'A', '192.0.2.2', '192.0.2.3', '192.0.2.4');
+      await server.resolves('before.both.example', 'A', '192.0.2.9');
+      await server.resolves('after.both.example', 'A');
+    });
+  });
+
   test('history shows diffs, and a rollback applies only what its preview showed', async () => {
     const zone = await server.zone('past.example.', [['www', 'A', '192.0.2.1']]);
     const { serial } = await server.api('GET', zone);

@@ -64,6 +64,15 @@ export class Draft {
   }
 
   /**
+   * Drops an edit, and those that it makes way for, such as the new name of a rename.
+   * @param {Edit} edit
+   */
+  dropWithReplacements(edit) {
+    const replacements = edit.new ? [] : this.edits.filter((one) => one.from?.includes(keyOf(edit)));
+    for (const one of [edit, ...replacements]) this.drop(one);
+  }
+
+  /**
    * Records what a recordset is to become. An edit that changes nothing is dropped.
    * @param {{name: string, type: string}} set
    * @param {Recordset | null} old

@@ -14,10 +14,9 @@ import { allows, isCoveredByRules, isOfAlias, rulesOf } from './access.js';
 import { ADDRESS_TYPES } from './alias.js';
 import { itemOf, keyOf, listRecordsets, stored } from './draft.js';
 import { unwrapped, withOneDmarcPolicy, withOnePolicy } from './mail.js';
-import { TYPES } from './record-types.js';
+import { SINGLE_VALUED, TYPES } from './record-types.js';
 import { valuesEditor } from './values.js';
 
-const SINGLE_VALUED = ['ALIAS', 'CNAME', 'DNAME'];
 /** The types that give a name its addresses, so that one of them stands in for another. */
 const HOST_TYPES = [...ADDRESS_TYPES, 'ALIAS', 'CNAME'];
 const REPLACE = 'Delete these records';

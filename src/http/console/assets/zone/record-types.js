@@ -35,3 +35,5 @@ export const TYPES = {
 
 /** @type {(typeof TYPES)[string]} */
 export const OTHER_TYPE = ['Any type can be written in the generic form of RFC 3597.', '\\# length hex', '\\# 2 abcd'];
+
+export const SINGLE_VALUED = ['ALIAS', 'CNAME', 'DNAME'];

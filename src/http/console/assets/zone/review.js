@@ -9,7 +9,26 @@ import { applyChangeset, isConflict, newEditId } from '../lib/edits.js';
 import { count } from '../lib/format.js';
 import { button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { itemOf, stored } from './draft.js';
+import { SINGLE_VALUED } from './record-types.js';
 import { remarksView } from './warnings.js';
+
+/**
+ * The other user's recordset with the changes of an edit, or null if that is not a third choice.
+ * @param {Edit} edit
+ * @param {Recordset | null} theirs
+ */
+function combined({ type, old, new: mine }, theirs) {
+  if (!mine || !theirs || SINGLE_VALUED.includes(type)) return null;
+  const before = old ?? { records: /** @type {string[]} */ ([]), ttl: null, description: null };
+  const kept = theirs.records.filter((record) => mine.records.includes(record) || !before.records.includes(record));
+  const added = mine.records.filter((record) => !before.records.includes(record) && !kept.includes(record));
+  const both = {
+    records: [...kept, ...added],
+    ttl: mine.ttl === before.ttl ? theirs.ttl : mine.ttl,
+    description: mine.description === before.description ? theirs.description : mine.description,
+  };
+  return both.records.length === 0 || isSame(both, mine) || isSame(both, theirs) ? null : both;
+}
 
 /**
  * @param {ZonePage} page
@@ -53,13 +72,15 @@ export function openReview(page, draft) {
           notice('bad', problem.messages.join('\n'), button('Drop this edit', drop, { class: 'small' })));
       }
       const theirs = { ...edit, new: problem.theirs };
+      const both = combined(edit, problem.theirs);
       return h('div', { class: 'conflict stack tight', role: 'group', 'aria-label': 'Conflict' },
         h('strong', {}, 'Conflict: someone else changed this after you loaded it.'),
         h('div', { class: 'pair' },
           h('div', {}, h('h3', {}, 'Theirs'), isSame(edit.old, theirs.new) ? 'Saved again, with the same content.' : diff(theirs)),
           h('div', {}, h('h3', {}, 'Yours'), diff(edit))),
         h('div', { class: 'row' },
-          button('Keep theirs', drop),
+          button('Keep theirs', resolve(() => draft.dropWithReplacements(edit))),
+          both && button('Keep both', resolve(() => draft.put(edit, problem.theirs, both))),
           button('Use mine', resolve(() => draft.put(edit, problem.theirs, edit.new)))));
     };
     const draw = () => {
