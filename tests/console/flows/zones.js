@@ -226,4 +226,20 @@ export function zoneTests() {
       await server.resolves('back.example', 'DNSKEY', ...keys);
     });
   });
+
+  test('undeleting a zone says that its update keys work again, and they do', async () => {
+    const zone = await server.zone('return.example.');
+    const { secret } = await server.api('POST', `${zone}/update_keys`, { name: 'returning' });
+    await server.api('DELETE', zone);
+    await open(server, '/deleted', async (page) => {
+      await click(page, 'Undelete return.example.');
+      await shows(page.getByRole('dialog'), 'Its update keys work again');
+      await complete(page, {}, 'Undelete zone');
+    });
+    await server.active(zone);
+    const script = join(newFolder(), 'update');
+    writeFileSync(script, `server 127.0.0.1 ${server.dnsPort}\nzone return.example.\nupdate add www.return.example. 60 A 192.0.2.1\nsend\n`);
+    await run('nsupdate', ['-y', `hmac-sha256:returning:${secret}`, script]);
+    await server.resolves('www.return.example', 'A', '192.0.2.1');
+  });
 }

@@ -14,7 +14,7 @@ import { ask, button, empty, table, toast } from '../lib/ui.js';
  */
 export function undelete({ id, name }, allProjects) {
   ask({ title: `Undelete ${name}`, label: 'Undelete zone' }, [
-    h('p', {}, 'The zone is served again, with its records and DNSSEC keys. Its shares and update keys do not come back.'),
+    h('p', {}, 'The zone is served again, with its records and DNSSEC keys. Its update keys work again. Its shares do not come back.'),
   ], async () => {
     await request('POST', `v2/zones/${id}/tasks/undelete`, { allProjects });
     toast(`Undeleted ${name}`);
