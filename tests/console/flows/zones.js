@@ -115,6 +115,26 @@ export function zoneTests() {
     });
   });
 
+  test('a new key shows an update that it may make, and certbot only if it may answer a challenge', async () => {
+    const office = await server.zone('office.example.');
+    const reverse = await server.zone('2.0.192.in-addr.arpa.');
+    for (const [zone, key, names, types, record, domain] of [
+      [office, 'one', 'office', 'A, AAAA', ['office.office.example', 'A', '192.0.2.1']],
+      [office, 'below', '*.lan', 'AAAA', ['test.lan.office.example', 'AAAA', '2001:db8::1']],
+      [office, 'prefix', 'pc-*', '', ['pc-test.office.example', 'TXT', '"test"']],
+      [office, 'www', '_acme-challenge.www', 'TXT', ['_acme-challenge.www.office.example', 'TXT', '"test"'], 'www.office.example'],
+      [reverse, 'pointers', '', 'PTR', ['1.2.0.192.in-addr.arpa', 'PTR', 'www.example.net.']],
+    ]) {
+      await open(server, `${zone}/keys`, async (page) => {
+        await click(page, 'New key');
+        await complete(page, { 'Key name': key, 'Names it may change': names, 'Types it may change': types }, 'Create key');
+        await run('sh', ['-c', await page.getByRole('figure', { name: 'nsupdate' }).locator('pre').innerText()]);
+        await server.resolves(...record);
+        assert.equal(/certbot certonly.*? -d '(.*?)'/s.exec(await page.getByRole('dialog').innerText())?.[1], domain);
+      });
+    }
+  });
+
   test('a new key takes the secret of a key in another zone', async () => {
     const [first, second] = [await server.zone('first-key.example.'), await server.zone('second-key.example.')];
     let secret;

@@ -7,7 +7,7 @@
  * @param {string} pattern
  * @param {string} name
  */
-function matches(pattern, name) {
+export function matches(pattern, name) {
   const parts = pattern.toLowerCase().split(/(?<!\\)\*/).map((part) => part.replaceAll('\\*', '*'));
   const [text, first = '', last = ''] = [name.toLowerCase(), parts.shift(), parts.at(-1)];
   if (parts.length === 0) return text === first;

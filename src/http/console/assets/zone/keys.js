@@ -1,21 +1,68 @@
-// Keys for dynamic updates, with the configuration for certbot.
+// Keys for dynamic updates, with examples for certbot and nsupdate.
 
 /** @import {UpdateKey, Zone, ZonePage} from '../../types.js' */
 import { request } from '../lib/api.js';
+import { completePatterns } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { creator, time, words } from '../lib/format.js';
+import { creator, isWithin, time, words } from '../lib/format.js';
 import { live } from '../lib/live.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
+import { isReverse } from '../lib/reverse.js';
 import { ask, button, dialog, empty, field, iconButton, input, notice, snippet, table } from '../lib/ui.js';
+import { matches } from './access.js';
+import { TYPES } from './record-types.js';
+
+const CHALLENGE = '_acme-challenge.';
 
 /** @param {string} text */
 const shellQuoted = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+
+/**
+ * Names in the zone that a key may change: one for each of its patterns that has an obvious example.
+ * @param {UpdateKey} key
+ * @param {string} zone
+ */
+function exampleNames({ names }, zone) {
+  const label = isReverse(zone) ? '1' : 'test';
+  if (!names) return [`${label}.${zone}`];
+  return names.flatMap((pattern) => {
+    // A final star also stands for the zone's name.
+    const endings = pattern.endsWith('*') ? [pattern.endsWith('.*') ? zone : `${label}.${zone}`, ''].map((ending) => pattern.slice(0, -1) + ending) : [pattern];
+    const candidates = endings.map((text) => text.replace(/(?<!\\)\*/g, label).replaceAll('\\*', '*'));
+    return candidates.find((name) => isWithin(name, zone) && matches(pattern, name)) ?? [];
+  });
+}
+
+/**
+ * The name at which a key can answer a certificate challenge, if there is one.
+ * @param {UpdateKey} key
+ * @param {string} zone
+ */
+function challengeName(key, zone) {
+  if (isReverse(zone) || !(key.types?.includes('TXT') ?? true)) return undefined;
+  const isAllowed = (/** @type {string} */ name) => key.names?.some((pattern) => matches(pattern, name)) ?? true;
+  return [CHALLENGE + zone, ...exampleNames(key, zone)].find((name) => name.startsWith(CHALLENGE) && isAllowed(name));
+}
+
+/**
+ * A record that a key may add, as nsupdate takes it. Capitals stand for what has no example.
+ * @param {UpdateKey} key
+ * @param {string} zone
+ */
+function exampleRecord(key, zone) {
+  const challenge = challengeName(key, zone);
+  if (challenge) return `${challenge} 60 TXT "test"`;
+  const type = key.types?.[0] ?? (isReverse(zone) ? 'PTR' : 'TXT');
+  const value = type === 'TXT' ? '"test"' : TYPES[type]?.[2] ?? 'VALUE';
+  return `${exampleNames(key, zone)[0] ?? 'NAME'} 60 ${type} ${value}`;
+}
 
 /**
  * @param {ZonePage} page
  * @param {UpdateKey} key
  */
 function showSecret({ session, zone }, key) {
+  const domain = challengeName(key, zone.name)?.slice(CHALLENGE.length, -1);
   const host = input({ value: session.update_host ?? location.hostname.replace(/^\[|\]$/g, '') });
   const port = input({ type: 'number', min: 1, max: 65535, value: session.update_port ?? 53 });
   const [configuration, nsupdate] = [h('div'), h('div')];
@@ -27,26 +74,24 @@ function showSecret({ session, zone }, key) {
       `dns_rfc2136_secret = ${key.secret}`,
       'dns_rfc2136_algorithm = HMAC-SHA256',
     ].join('\n')));
-    fill(nsupdate, snippet('Or use nsupdate', [
+    fill(nsupdate, snippet(domain ? 'Or use nsupdate' : 'Example for nsupdate', [
       `nsupdate -y ${shellQuoted(`hmac-sha256:${key.name}:${key.secret}`)} <<'END'`,
       `server ${host.value} ${port.value}`,
       `zone ${zone.name}`,
-      `update add _acme-challenge.${zone.name} 60 TXT "test"`,
+      `update add ${exampleRecord(key, zone.name)}`,
       'send',
       'END',
     ].join('\n')));
   };
   draw();
-  const domain = zone.name.slice(0, -1);
-  const command = `certbot certonly --dns-rfc2136 --dns-rfc2136-credentials rfc2136.ini \\
-  -d ${shellQuoted(domain)} -d ${shellQuoted(`*.${domain}`)}`;
+  const certbot = (/** @type {string} */ name) => `certbot certonly --dns-rfc2136 --dns-rfc2136-credentials rfc2136.ini \\
+  -d ${shellQuoted(name)} -d ${shellQuoted(`*.${name}`)}`;
   dialog(`Key ${key.name}`, (close) => [
     h('div', { class: 'stack' },
       notice('warn', 'Copy the secret now. It cannot be shown again.'),
       h('div', { class: 'pair uneven', oninput: draw },
-        field('Server', host, 'The IP address at which certbot reaches Ordain’s name server.'), field('Port', port)),
-      configuration,
-      snippet('Get a certificate', command),
+        field('Server', host, 'The IP address at which the client reaches Ordain’s name server.'), field('Port', port)),
+      domain && [configuration, snippet('Get a certificate', certbot(domain))],
       nsupdate),
     h('div', { class: 'buttons' }, button('Done', close, { class: 'primary' })),
   ], 'wide');
@@ -85,12 +130,13 @@ export function keysTab(page) {
     restore({ name, names, types, other }, saved);
     const opened = ask({ title: 'New update key', label: 'Create key' }, [
       field('Key name', name),
-      field('Names it may change', names, 'Patterns for full names with their final dot; * matches anything. Empty allows all.'),
+      field('Names it may change', names, 'Such as www, @ or *.dev; * matches anything. Empty allows all.'),
       field('Types it may change', types, 'Empty allows all. The defaults are just enough for certbot.'),
       field('Same secret as in zone', other, 'For a client with one key: another of your zones that has a key of this name. Empty makes a new secret.'),
     ], async (close) => {
-      const limit = (/** @type {string} */ text) => (text.trim() === '' ? null : words(text));
-      const body = { name: name.value.trim(), names: limit(names.value), types: limit(types.value.toUpperCase()) };
+      const limit = (/** @type {string} */ text, /** @type {string[]} */ items) => (text.trim() === '' ? null : items);
+      const patterns = await completePatterns(page.zone.name, names.value);
+      const body = { name: name.value.trim(), names: limit(names.value, patterns), types: limit(types.value, words(types.value.toUpperCase())) };
       const sameAs = other.value.trim() === '' ? undefined : await findKey(page, other.value.trim(), body.name);
       const key = await call('POST', '/update_keys', { body: { ...body, same_as: sameAs } });
       close();
