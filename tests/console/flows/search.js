@@ -16,7 +16,7 @@ export function searchTests() {
     server = await Server.dev();
     zone = await server.zone('one.example.', [
       ['odd', 'AAAA', '2001:DB8:0:0::77'], ['near', 'AAAA', '2001:db8::177'], ['www', 'CNAME', 'Host.Example.NET.'],
-      ['shop', 'CNAME', 'xn--bcher-kva.example.net.'],
+      ['shop', 'CNAME', 'xn--bcher-kva.example.net.'], ['*.dev', 'A', '192.0.2.1'], ['device', 'A', '192.0.2.2'],
     ]);
     await server.zone('two.example.', [['plain', 'AAAA', '2001:db8::77'], ['_sip._tcp', 'SRV', '10 5 5060 host.example.net.']]);
     await server.zone('three.example.', [['dotted', 'AAAA', '2001:0db8::0.0.0.119']]);
@@ -34,6 +34,15 @@ export function searchTests() {
     await enter(page, { 'Search records': '2001:db8::77' });
     await eventually(async () => assert.deepEqual(await texts(page, 'td:first-child code'), ['odd']));
   }));
+
+  test('a wildcard is found by the name that the table shows', async () => {
+    for (const text of ['*.dev', '*.dev.one.example']) {
+      await open(server, '/zones', (page) => finds(page, text, '*.dev.one.example.'));
+      await open(server, `${zone}/records?q=${text}`, (page) =>
+        eventually(async () => assert.deepEqual(await texts(page, 'td:first-child code'), ['*.dev'])));
+    }
+    await open(server, '/changes?q=*.dev', (page) => shows(page.locator('.history'), '*.dev.one.example.'));
+  });
 
   test('many recordsets are scanned only on request', () => open(server, '/zones', async (page) => {
     await page.route('**/v2/recordsets?limit=1', (route) => route.fulfill({ json: { metadata: { total_count: 1001 } } }));

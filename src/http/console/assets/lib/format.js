@@ -108,13 +108,21 @@ export function shortened(name, zone) {
 export const literal = (name) => name.replaceAll('*', '\\*');
 
 /**
- * The name filter for a search. The text may be anywhere in the name; a `*` in it asks for a pattern instead.
+ * A search's text as the API has names, without a final dot that was not typed.
+ * @param {string} text
+ */
+export const asStored = (text) => absolute(text).slice(0, text.endsWith('.') ? undefined : -1);
+
+/**
+ * The name filter for a search. The text may be anywhere in the name. A `*` in it asks for a pattern instead, which may
+ * leave out the last labels, as `*.dev` does.
  * @param {string} text
  * @param {string} before Empty for the start of a name, which can use an index.
  */
 export function pattern(text, before = '*') {
-  const name = absolute(text).slice(0, text.endsWith('.') ? undefined : -1);
-  return text === '' || text.includes('*') ? name : `${before}${name}*`;
+  const name = asStored(text);
+  if (text.includes('*')) return /[*.]$/.test(name) ? name : `${name}.*`;
+  return text === '' ? name : `${before}${name}*`;
 }
 
 /**
@@ -123,7 +131,8 @@ export function pattern(text, before = '*') {
  * @param {string} zone
  */
 export function patternWithin(text, zone) {
-  if (text === '' || text.includes('*')) return pattern(text);
+  if (text === '' || /\*$|\*.*\.$/.test(text)) return pattern(text);
+  if (text.includes('*')) return isWithin(absolute(text), zone) ? absolute(text) : absolute(text) + literal(zone);
   if (text === '@') return literal(zone);
   if (isWithin(absolute(text), zone)) return literal(absolute(text));
   // The text may run on into the zone's name, as `www.exam` does.

@@ -1,7 +1,7 @@
 // Finds recordsets by name or data. The API compares data as it was written, so the other spellings are made here.
 
 /** @import {Recordset} from '../../types.js' */
-import { pattern } from './format.js';
+import { asStored, pattern } from './format.js';
 
 /** @typedef {{name?: string, data?: string, type?: string}} Filter */
 
@@ -60,7 +60,7 @@ export function filtersFor(text) {
   }
   if (isAddress(text)) return { quick: [{ data: text }], thorough: [] };
   const name = pattern(text, '');
-  if (text.includes('*')) return { quick: [{ name }, { data: name }], thorough: null };
+  if (text.includes('*')) return { quick: [{ name }, { data: asStored(text) }], thorough: null };
   // An international host name is stored in its `xn--` form, and the same word in a TXT record as it is.
   const inside = [...new Set([`*${name}`, `*${text}*`])].map((data) => ({ data }));
   return { quick: [{ name }, { data: name }, { data: `"${text}*` }], thorough: [{ name }, ...inside] };
