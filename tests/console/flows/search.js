@@ -35,6 +35,11 @@ export function searchTests() {
     await eventually(async () => assert.deepEqual(await texts(page, 'td:first-child code'), ['odd']));
   }));
 
+  test('an address is found in a TXT value, but not as a part of a longer address', async () => {
+    await server.zone('text.example.', [['note', 'TXT', '"backup at 198.51.100.7:22"'], ['longer', 'TXT', '"backup at 198.51.100.70"']]);
+    await open(server, '/zones', (page) => finds(page, '198.51.100.7', 'note.text.example.'));
+  });
+
   test('a wildcard is found by the name that the table shows', async () => {
     for (const text of ['*.dev', '*.dev.one.example']) {
       await open(server, '/zones', (page) => finds(page, text, '*.dev.one.example.'));

@@ -45,20 +45,32 @@ export function everySpelling(address) {
 export const hasAddress = (set, address) => set.records.some((record) => canonicalIpv6(record) === address);
 
 /**
+ * Whether a value has an address as a whole, and not as a part of a longer one.
+ * @param {Recordset} set
+ * @param {string} address
+ */
+export function mentionsAddress(set, address) {
+  const source = address.includes(':') ? `(?<![\\da-f])${address}(?!:?[\\da-f])` : `(?<!\\d)${address}(?!\\d)`;
+  const whole = new RegExp(source.replaceAll('.', '\\.'), 'i');
+  return set.records.some((record) => whole.test(record));
+}
+
+/**
  * The filters for a search across zones. Those under `quick` use an index, unless the text starts with `*`. Those under
- * `thorough` find more, and may read every recordset that the user can see. An address needs none of those, since
- * `v2/record_matches` finds it.
+ * `thorough` find more, and may read every recordset that the user can see. An address needs only one for text,
+ * since `v2/record_matches` finds the rest.
  * @param {string} text
  * @returns {{quick: Filter[], thorough: Filter[] | null}}
  */
 export function filtersFor(text) {
   const address = canonicalIpv6(text);
+  const inText = [{ type: 'TXT', data: `*${text}*` }];
   if (address) {
     const groups = groupsOf(address);
     const usual = new Set([address, text.toLowerCase(), groups.join(':'), groups.map((group) => group.padStart(4, '0')).join(':')]);
-    return { quick: [...usual].map((data) => ({ data })), thorough: [] };
+    return { quick: [...usual].map((data) => ({ data })), thorough: inText };
   }
-  if (isAddress(text)) return { quick: [{ data: text }], thorough: [] };
+  if (isAddress(text)) return { quick: [{ data: text }], thorough: inText };
   const name = pattern(text, '');
   if (text.includes('*')) return { quick: [{ name }, { data: asStored(text) }], thorough: null };
   // An international host name is stored in its `xn--` form, and the same word in a TXT record as it is.

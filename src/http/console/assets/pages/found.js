@@ -7,7 +7,7 @@ import { count } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { naturally } from '../lib/order.js';
-import { filtersFor, isAddress } from '../lib/search.js';
+import { filtersFor, isAddress, mentionsAddress } from '../lib/search.js';
 import { button, section, table } from '../lib/ui.js';
 import { replaceValue } from './ticked.js';
 
@@ -82,11 +82,12 @@ async function sharedZones(get) {
  */
 async function find(get, text, isAsked, shared) {
   const { quick, thorough } = filtersFor(text);
-  const most = isAddress(text) ? MAX_SCANNED_FOR_ADDRESS : MAX_SCANNED_UNASKED;
-  const isThorough = thorough !== null && (isAsked || (await get('v2/recordsets', { limit: 1 })).metadata?.total_count <= most);
+  const total = thorough === null || isAsked ? 0 : (await get('v2/recordsets', { limit: 1 })).metadata?.total_count;
+  const isThorough = thorough !== null && total <= MAX_SCANNED_UNASKED;
+  const isExact = isThorough || (isAddress(text) && total <= MAX_SCANNED_FOR_ADDRESS);
   const zoneIds = await shared();
-  const matches = isThorough ? (await exactMatches(get, text)).filter((match) => !zoneIds.includes(match.zone_id)) : [];
-  for (const id of isThorough ? zoneIds : []) matches.push(...await exactMatches(get, text, id));
+  const matches = isExact ? (await exactMatches(get, text)).filter((match) => !zoneIds.includes(match.zone_id)) : [];
+  for (const id of isExact ? zoneIds : []) matches.push(...await exactMatches(get, text, id));
   /** @type {Map<string, Found>} */
   const found = new Map();
   for (const match of matches) found.set(match.recordset_id, { ...match, records: [...(found.get(match.recordset_id)?.records ?? []), match.record] });
@@ -96,14 +97,17 @@ async function find(get, text, isAsked, shared) {
     for (const path of ['v2/recordsets', ...zoneIds.map((id) => `v2/zones/${id}/recordsets`)]) {
       const body = await get(path, { ...filter, sort_key: 'name', limit: isThorough ? 'max' : SHOWN_AT_FIRST });
       hasMore ||= !!body.links.next;
-      // Every SOA record names a server and a contact, which is not what people look for.
-      for (const set of /** @type {Recordset[]} */ (body.recordsets)) if (filter.name || set.type !== 'SOA') found.set(set.id, set);
+      for (const set of /** @type {Recordset[]} */ (body.recordsets)) {
+        // Every SOA record names a server and a contact, which is not what people look for.
+        const isMeant = isAddress(text) ? !found.has(set.id) && (!filter.type || mentionsAddress(set, text)) : filter.name || set.type !== 'SOA';
+        if (isMeant) found.set(set.id, set);
+      }
     }
   }
   const sets = [...found.values()].sort((one, other) => naturally(one.zone_name, other.zone_name) || naturally(one.name, other.name));
   const zones = [...new Map(matches.map(({ zone_id: id, zone_name: name }) => [id, { id, name }])).values()];
   zones.sort((one, other) => naturally(one.name, other.name));
-  return { text, sets, zones, hasMore, mayFindMore: thorough !== null && !isThorough };
+  return { text, sets, zones, hasMore, isExact, mayFindMore: thorough !== null && !isThorough };
 }
 
 /**
@@ -137,7 +141,7 @@ export function foundRecords(session, signal, search) {
   /** @param {Awaited<ReturnType<typeof load>>} result */
   const view = (result) => {
     if (!result) return null;
-    const { text, sets, zones, hasMore, mayFindMore } = result;
+    const { text, sets, zones, hasMore, isExact, mayFindMore } = result;
     const replace = () => replaceValue({ zones, allProjects: search().allProjects, applied: () => region.reload() }, text);
     return (sets.length > 0 || hasMore || mayFindMore || isAsked) && section('Matching records',
       sets.length === 0 ? h('p', { class: 'hint' }, 'None found.') : [
@@ -148,7 +152,8 @@ export function foundRecords(session, signal, search) {
       sets.length > shown && h('div', { class: 'pager' }, button(`Show ${count(sets.length - shown, 'more recordset')}`, showAll)),
       hasMore && h('p', { class: 'pager' }, 'There are more.', !mayFindMore && ' Type on to narrow the search.'),
       mayFindMore && h('div', { class: 'pager' },
-        'Values were matched by their start and their usual spellings.', button('Search all values', searchAll)));
+        isExact ? 'Text other than SPF policies was not searched.' : 'Values were matched by their start and their usual spellings.',
+        button('Search all values', searchAll)));
   };
   /** @type {{element: HTMLElement, reload: (keep?: boolean) => Promise<void>, redraw: () => unknown}} */
   const region = live(signal, load, view);
