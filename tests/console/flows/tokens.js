@@ -251,6 +251,43 @@ export function tokenTests() {
     });
   });
 
+  test('a replacement marks and leaves out other projects’ zones, and an undo names the zones that it skips', async () => {
+    const token = await server.token('operator', 'operations', 'admin');
+    const admin = Object.assign(Object.create(server), { headers: { 'X-Auth-Token': token } });
+    await admin.zone('ours.example.', [['www', 'A', '198.51.100.1']]);
+    await server.zone('theirs.example.', [['www', 'A', '198.51.100.1']]);
+    await as(token, '/zones?q=198.51.100.1', async (page) => {
+      const apply = async (zones) => {
+        await click(page, `Apply to ${zones}`);
+        await shows(page, `${zones} applied`);
+        await click(page, 'Done');
+      };
+      await click(page, 'All projects', 'checkbox');
+      await shows(row(page, 'www.theirs.example.'), 'Other project');
+      await shows(page, 'A replacement leaves out 1 zone of other projects');
+      await click(page, 'Replace everywhere');
+      await enter(page, { 'Replace it with': '198.51.100.2' });
+      await click(page, 'Review');
+      await apply('1 zone');
+      await server.resolves('www.ours.example', 'A', '198.51.100.2');
+      await server.resolves('www.theirs.example', 'A', '198.51.100.1');
+
+      const changes = (name) => [{ op: 'create', name: `new.${name}`, type: 'A', records: ['192.0.2.1'] }];
+      admin.headers['X-Auth-All-Projects'] = 'true';
+      for (const name of ['ours.example.', 'theirs.example.']) {
+        const { zones: [zone] } = await admin.api('GET', `/zones?name=${name}`);
+        await admin.api('POST', `/zones/${zone.id}/changesets?edit_id=0123456789ab000`, { changes: changes(name) });
+      }
+      await click(page, 'All projects', 'checkbox');
+      await click(page, 'Changes', 'link');
+      await click(page.locator('.history > li', { hasText: '0123456789ab000' }), 'Undo');
+      await shows(page.getByRole('dialog'), 'theirs.example. is skipped, because it belongs to another project');
+      await apply('1 zone');
+      await server.resolves('new.ours.example', 'A');
+      await server.resolves('new.theirs.example', 'A', '192.0.2.1');
+    });
+  });
+
   test('when the token is revoked, the draft and an open dialog stay for the same user, and another user is asked', async () => {
     const zone = await server.zone('resume.example.');
     let token = await newToken('ada');

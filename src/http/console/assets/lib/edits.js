@@ -47,18 +47,18 @@ export async function pageOfChanges(options) {
 }
 
 /**
- * The zones that an edit has changed, and that still exist.
+ * The zones that an edit has changed.
  * @param {string} id
  * @param {boolean} allProjects
  */
 export async function zonesOfEdit(id, allProjects) {
-  /** @type {Map<string, {id: string, name: string}>} */
+  /** @type {Map<string, {id: string, name: string, isDeleted: boolean}>} */
   const zones = new Map();
   for (let marker; marker !== null;) {
     /** @type {{changes: UserChange[], marker: string | null}} */
     const page = await request('GET', 'v2/changes', { query: { edit_id: id, limit: 'max', marker }, allProjects });
     for (const change of page.changes) {
-      if (!change.zone_deleted) zones.set(change.zone_id, { id: change.zone_id, name: change.zone_name });
+      zones.set(change.zone_id, { id: change.zone_id, name: change.zone_name, isDeleted: change.zone_deleted });
     }
     marker = page.marker;
   }

@@ -44,6 +44,22 @@ export const changeView = (change) => (change.shortened
   : diffs(change.recordsets));
 
 /**
+ * The zones in which an edit can be undone, and a sentence for each of its other zones.
+ * @param {Page['session']} session
+ * @param {string} id
+ * @param {boolean} allProjects
+ */
+async function zonesToUndo(session, id, allProjects) {
+  const listed = await zonesOfEdit(id, allProjects);
+  const all = session.is_admin && !allProjects ? await zonesOfEdit(id, true) : listed;
+  const zones = listed.filter((zone) => !zone.isDeleted);
+  const reached = new Set(zones.map((zone) => zone.id));
+  const skipped = all.filter((zone) => !reached.has(zone.id)).map(({ name, isDeleted }) =>
+    `${readable(name)} is skipped, because it ${isDeleted ? 'is deleted' : 'belongs to another project. Tick “All projects” to include it'}.`);
+  return { zones, skipped };
+}
+
+/**
  * The changes of one edit as one entry.
  * @param {{session: Page['session'], allProjects: boolean, changed: () => unknown}} place
  * @param {string} id
@@ -52,7 +68,7 @@ export const changeView = (change) => (change.shortened
 function editEntry({ session, allProjects, changed }, id, changes) {
   const [first] = changes;
   const undo = async () => reviewPlans({
-    title: `Undo edit ${id}`, zones: await zonesOfEdit(id, allProjects), edit: { undo: { edit_id: id } }, editId: undoId(id), allProjects, applied: changed,
+    title: `Undo edit ${id}`, ...await zonesToUndo(session, id, allProjects), edit: { undo: { edit_id: id } }, editId: undoId(id), allProjects, applied: changed,
   });
   const mayUndo = (/** @type {UserChange} */ change) => !change.zone_deleted &&
     change.recordsets.every((set) => isCoveredByRules({ session, zone: { id: change.zone_id } }, set));

@@ -8,12 +8,14 @@ import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { naturally } from '../lib/order.js';
 import { filtersFor, isAddress, mentionsAddress } from '../lib/search.js';
-import { button, section, table } from '../lib/ui.js';
+import { badge, button, section, table } from '../lib/ui.js';
+import { isOfOtherProject } from '../zone/access.js';
 import { replaceValue } from './ticked.js';
 
 /**
  * @typedef {Pick<Recordset, 'zone_id' | 'zone_name' | 'name' | 'type' | 'records'> & {in_network?: boolean}} Found
  * @typedef {(path: string, query: Record<string, string | number | undefined>) => Promise<any>} Get
+ * @typedef {{own: Set<string>, shared: string[]}} ProjectZones
  */
 
 const SHOWN_AT_FIRST = 100;
@@ -22,12 +24,15 @@ const MAX_SCANNED_UNASKED = 1000;
 /** The search for an address reads 1000 recordsets with each request, and is no search for the API. */
 const MAX_SCANNED_FOR_ADDRESS = 20_000;
 
-/** @param {Found[]} found */
-function foundTable(found) {
+/**
+ * @param {Found[]} found
+ * @param {(zoneId: string) => boolean} isOwn
+ */
+function foundTable(found, isOwn) {
   const link = (/** @type {Found} */ set) => `#/zones/${set.zone_id}/records?q=${encodeURIComponent(set.name)}`;
   return table('found', ['Name', 'Type', 'Value'], found.map((set) => ({
     cells: [
-      h('a', { href: link(set), title: set.name }, readable(set.name)),
+      [h('a', { href: link(set), title: set.name }, readable(set.name)), !isOwn(set.zone_id) && [' ', badge('Other project')]],
       h('span', { class: 'type' }, set.type),
       [set.records.map((record) => h('code', { class: 'line' }, record)), set.in_network && h('small', {}, 'A network here contains the address.')],
     ],
@@ -57,18 +62,23 @@ async function exactMatches(get, value, zoneId) {
 }
 
 /**
- * The ids of the zones in which other projects can own recordsets, which a search of the project's own misses.
- * @param {Get} get
+ * The ids of the project's own zones, and of those in which other projects can own recordsets. A search of the
+ * project's own recordsets misses those of others.
+ * @param {Session} session
+ * @param {AbortSignal} signal
  */
-async function sharedZones(get) {
-  /** @type {string[]} */
-  const ids = [];
+async function zonesOfProject(session, signal) {
+  /** @type {ProjectZones} */
+  const ids = { own: new Set(), shared: [] };
   /** @type {string | undefined} */
   let marker;
   do {
     /** @type {{zones: Zone[], links: {next?: string}}} */
-    const { zones, links } = await get('v2/zones', { limit: 'max', marker });
-    ids.push(...zones.filter((zone) => zone.shared).map((zone) => zone.id));
+    const { zones, links } = await request('GET', 'v2/zones', { query: { limit: 'max', marker }, signal });
+    for (const zone of zones) {
+      if (!isOfOtherProject(session, zone)) ids.own.add(zone.id);
+      if (zone.shared) ids.shared.push(zone.id);
+    }
     marker = links.next && zones.at(-1)?.id;
   } while (marker);
   return ids;
@@ -78,14 +88,13 @@ async function sharedZones(get) {
  * @param {Get} get
  * @param {string} text
  * @param {boolean} isAsked Whether the user wants all values searched, however many there are.
- * @param {() => Promise<string[]>} shared
+ * @param {string[]} zoneIds The zones that are searched one by one.
  */
-async function find(get, text, isAsked, shared) {
+async function find(get, text, isAsked, zoneIds) {
   const { quick, thorough } = filtersFor(text);
   const total = thorough === null || isAsked ? 0 : (await get('v2/recordsets', { limit: 1 })).metadata?.total_count;
   const isThorough = thorough !== null && total <= MAX_SCANNED_UNASKED;
   const isExact = isThorough || (isAddress(text) && total <= MAX_SCANNED_FOR_ADDRESS);
-  const zoneIds = await shared();
   const matches = isExact ? (await exactMatches(get, text)).filter((match) => !zoneIds.includes(match.zone_id)) : [];
   for (const id of isExact ? zoneIds : []) matches.push(...await exactMatches(get, text, id));
   /** @type {Map<string, Found>} */
@@ -119,15 +128,24 @@ export function foundRecords(session, signal, search) {
   let [isAsked, shown] = [false, SHOWN_AT_FIRST];
   /**
    * Read once for all searches of the page.
-   * @type {string[] | undefined}
+   * @type {ProjectZones | undefined}
    */
-  let sharedIds;
+  let projectZones;
+  /** @type {Set<string>} */
+  const seenIds = new Set();
+  const isOwn = (/** @type {string} */ id) => !!projectZones?.own.has(id);
   const load = async (/** @type {AbortSignal} */ own) => {
     const { text, allProjects } = search();
     /** @type {Get} */
     const get = (path, query) => request('GET', path, { query, allProjects, signal: own });
-    const shared = async () => (allProjects ? [] : (sharedIds ??= await sharedZones(get)));
-    return text.length < 2 ? null : find(get, text, isAsked, shared);
+    if (text.length < 2) return null;
+    projectZones ??= await zonesOfProject(session, own);
+    const result = await find(get, text, isAsked, allProjects ? [] : projectZones.shared);
+    // A zone that was created after the list was read must not pass for another project's.
+    const unknown = result.sets.map((set) => set.zone_id).filter((id) => !isOwn(id) && !seenIds.has(id));
+    if (unknown.length > 0) projectZones = await zonesOfProject(session, own);
+    for (const id of unknown) seenIds.add(id);
+    return result;
   };
   const searchAll = async () => {
     isAsked = true;
@@ -142,13 +160,19 @@ export function foundRecords(session, signal, search) {
   const view = (result) => {
     if (!result) return null;
     const { text, sets, zones, hasMore, isExact, mayFindMore } = result;
-    const replace = () => replaceValue({ zones, allProjects: search().allProjects, applied: () => region.reload() }, text);
+    // As with “Select all”, another project's zone is changed only if the user ticks it.
+    const ownZones = zones.filter(({ id }) => isOwn(id));
+    const leftOut = zones.length - ownZones.length;
+    const mayReplace = session.permissions.create_changeset;
+    const replace = () => replaceValue({ zones: ownZones, allProjects: search().allProjects, applied: () => region.reload() }, text);
     return (sets.length > 0 || hasMore || mayFindMore || isAsked) && section('Matching records',
       sets.length === 0 ? h('p', { class: 'hint' }, 'None found.') : [
         h('div', { class: 'toolbar' },
           h('p', { class: 'hint' }, `${count(sets.length, 'recordset')} in ${count(new Set(sets.map((set) => set.zone_id)).size, 'zone')}`),
-          zones.length > 0 && session.permissions.create_changeset && button('Replace everywhere', replace)),
-        foundTable(sets.slice(0, shown))],
+          ownZones.length > 0 && mayReplace && button('Replace everywhere', replace)),
+        leftOut > 0 && mayReplace &&
+          h('p', { class: 'hint' }, `A replacement leaves out ${count(leftOut, 'zone')} of other projects. Tick each one that you mean in the list of zones.`),
+        foundTable(sets.slice(0, shown), isOwn)],
       sets.length > shown && h('div', { class: 'pager' }, button(`Show ${count(sets.length - shown, 'more recordset')}`, showAll)),
       hasMore && h('p', { class: 'pager' }, 'There are more.', !mayFindMore && ' Type on to narrow the search.'),
       mayFindMore && h('div', { class: 'pager' },

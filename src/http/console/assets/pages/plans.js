@@ -15,6 +15,7 @@ import { notesView, warningText } from '../zone/warnings.js';
  * @typedef {object} Review
  * @property {string} title
  * @property {{id: string, name: string}[]} zones
+ * @property {string[]} [skipped] A sentence for each zone that the edit leaves out.
  * @property {object} edit The body of each request for a plan.
  * @property {string} [editId] Joins the change sets in the history. By default it is a new one.
  * @property {boolean} allProjects
@@ -234,7 +235,8 @@ export function reviewPlans(given) {
   /** @type {HTMLButtonElement} */
   const leave = button('Cancel', () => opened.close());
   const hint = h('p', { class: 'hint' }, 'Each zone changes completely or not at all. You can undo this under Changes.');
-  const opened = dialog(review.title, () => form([hint, status, list, notes], [remarks, leave, again, apply], async () => {
+  const skips = !!review.skipped?.length && notice('warn', review.skipped.join('\n'));
+  const opened = dialog(review.title, () => form([hint, skips, status, list, notes], [remarks, leave, again, apply], async () => {
     // Ctrl+Enter also submits a form whose button is disabled.
     if (apply.disabled) return;
     await each('Changing', having('Planned'), (outcome) => applyZone(review, outcome));
