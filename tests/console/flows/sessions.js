@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { addRecord, applyDraft, assertAccessible, click, open, shows, signIn } from '../support/browser.js';
+import { addRecord, applyDraft, assertAccessible, click, enter, open, shows, signIn } from '../support/browser.js';
 import { Server, eventually, run } from '../support/server.js';
 
 async function setUp(t) {
@@ -74,6 +74,26 @@ export function sessionTests() {
       await click(leaving, 'Sign out');
       await stay(leaving, await server.token('colleague', 'p1', 'member,reader'));
       await shows(alone, 'left edits in this tab');
+    });
+  });
+
+  test('the end of a session keeps the input of the settings and of the quotas', async (t) => {
+    const { server, zone } = await setUp(t);
+    const Token = await server.token('operator', 'p1', 'admin');
+    await open(server, `${zone}/settings`, async (page) => {
+      const outlastsSession = async (fields, button, path) => {
+        await enter(page, fields);
+        await page.route(path, (route) => route.fulfill({ status: 401, json: { type: 'unauthorized' } }), { times: 1 });
+        await click(page, button);
+        await shows(page, 'Your session has ended');
+        await signIn(page, { Token });
+        for (const [label, text] of Object.entries(fields)) assert.equal(await page.getByLabel(label, { exact: true }).inputValue(), text);
+      };
+      await signIn(page, { Token });
+      await outlastsSession({ Description: 'Typed', Retry: '900' }, 'Save timers', '**/soa');
+      await page.goto(`${server.console}#/quotas`);
+      await click(page, 'Change limits');
+      await outlastsSession({ Zones: '77' }, 'Save', '**/v2/quotas/p1');
     });
   });
 

@@ -59,6 +59,26 @@ export function settingsTests() {
     });
   });
 
+  test('saving one card keeps what was typed into the others', async () => {
+    const zone = await server.zone('cards.example.');
+    await open(server, `${zone}/settings`, async (page) => {
+      const value = (label) => page.getByLabel(label, { exact: true }).inputValue();
+      await signIn(page, { Token: admin });
+      await enter(page, { Description: 'Three cards', 'Further name servers': 'ns.example.com.', Retry: '900' });
+      await click(page, 'Save');
+      await shows(page.locator('.lead'), 'Three cards');
+      assert.deepEqual([await value('Further name servers'), await value('Retry')], ['ns.example.com.', '900']);
+      await click(page, 'Save timers');
+      await eventually(async () => assert.equal((await server.api('GET', `${zone}/soa`)).retry, 900));
+      assert.equal(await value('Further name servers'), 'ns.example.com.');
+
+      await click(page, 'Records', 'link');
+      await shows(page, 'Add record');
+      await click(page, 'Settings', 'link');
+      assert.equal(await value('Further name servers'), '', 'unsaved text does not pass for a setting on the next visit');
+    });
+  });
+
   test('a member sees the quotas and their use, and an admin changes and resets them', async () => {
     const project = '<b id=injected>shop';
     const Token = await server.token('tenant', project, 'member');

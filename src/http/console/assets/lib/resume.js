@@ -3,7 +3,7 @@
 
 import { h } from './dom.js';
 import { author as authorText } from './format.js';
-import { button } from './ui.js';
+import { button, input } from './ui.js';
 
 /** @typedef {Record<string, HTMLInputElement | HTMLSelectElement>} Controls */
 
@@ -42,6 +42,46 @@ export function resume(open) {
 }
 
 /**
+ * Makes fields whose unsaved text outlasts a new drawing of their page and the session's end, but not leaving the page.
+ * @param {AbortSignal} signal
+ */
+export function unsavedFields(signal) {
+  const key = storageKey();
+  /** @type {Record<string, string>} */
+  const typed = JSON.parse(sessionStorage.getItem(key) ?? '{}');
+  const store = () => (Object.keys(typed).length > 0 ? sessionStorage.setItem(key, JSON.stringify(typed)) : sessionStorage.removeItem(key));
+  signal.addEventListener('abort', () => storageKey() === key || sessionStorage.removeItem(key));
+  addEventListener('pagehide', () => sessionStorage.removeItem(key), { signal });
+  return {
+    /**
+     * @param {string} name
+     * @param {import('./dom.js').Attributes} attributes
+     */
+    input(name, attributes) {
+      const control = input({ ...attributes, 'data-key': name });
+      control.value = typed[name] ?? control.value;
+      control.addEventListener('input', () => {
+        if (control.value === control.defaultValue) delete typed[name];
+        else typed[name] = control.value;
+        store();
+      });
+      return control;
+    },
+    /** @param {string[]} names The fields whose text is saved now. */
+    forget(names) {
+      for (const name of names) delete typed[name];
+      store();
+    },
+  };
+}
+
+/** @typedef {ReturnType<typeof unsavedFields>} UnsavedFields */
+
+/** The storage keys of this tab's drafts and of its unsaved input. */
+export const unappliedKeys = () =>
+  Object.keys(sessionStorage).filter((key) => /^(draft|interrupted) /.test(key) && sessionStorage.getItem(key) !== '[]');
+
+/**
  * The page that asks what to do with the edits which another user has left in this tab, or null if there are none. A
  * person with a new token is another user too, so the edits are neither dropped nor passed on without a question.
  * @param {string} user
@@ -49,7 +89,7 @@ export function resume(open) {
  */
 export function leftEditsPage(user, done) {
   const author = sessionStorage.getItem('author') ?? user;
-  const left = Object.keys(sessionStorage).filter((key) => /^(draft|interrupted) /.test(key) && sessionStorage.getItem(key) !== '[]');
+  const left = unappliedKeys();
   const adopt = () => sessionStorage.setItem('author', user);
   if (author === user || left.length === 0) {
     adopt();

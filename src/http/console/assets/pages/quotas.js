@@ -6,6 +6,7 @@ import { h } from '../lib/dom.js';
 import { number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live, searchBox } from '../lib/live.js';
+import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { ask, badge, button, field, input, section, table, toast } from '../lib/ui.js';
 
 const QUOTAS = Object.entries({
@@ -46,15 +47,19 @@ export function quotasPage({ session, query, signal }) {
       toast('Saved');
       region.reload();
     };
-    const change = () => {
-      const controls = rows.map(({ limit = -1 }, at) =>
-        input({ type: 'number', min: 0, max: 2 ** 31 - 1, value: limit < 0 ? '' : limit, placeholder: 'No limit', autofocus: at === 0 }));
-      ask({ title: `Quotas of ${project}`, label: 'Save' }, controls.map((control, at) => field(rows[at]?.title ?? '', control)), () => {
+    const change = (/** @type {Record<string, string>} */ saved = {}) => {
+      const controls = Object.fromEntries(rows.map(({ key, limit = -1 }, at) =>
+        [key, input({ type: 'number', min: 0, max: 2 ** 31 - 1, value: limit < 0 ? '' : limit, placeholder: 'No limit', autofocus: at === 0 })]));
+      restore(controls, saved);
+      const fields = Object.values(controls).map((control, at) => field(rows[at]?.title ?? '', control));
+      const opened = ask({ title: `Quotas of ${project}`, label: 'Save' }, fields, () => {
         // A limit that is not sent keeps following the default.
-        const limits = rows.map(({ key }, at) => [key, Number(controls[at]?.value || -1)]).filter(([, limit], at) => limit !== rows[at]?.limit);
+        const limits = rows.map(({ key }) => [key, Number(controls[key]?.value || -1)]).filter(([, limit], at) => limit !== rows[at]?.limit);
         return limits.length > 0 && send('PATCH', Object.fromEntries(limits));
       });
+      keepOnExpiry(opened, () => ({ project, typed: valuesOf(controls) }));
     };
+    if (session.permissions.set_quota) resume((saved) => saved.project === project && change(saved.typed));
     const reset = () => ask({ title: `Reset the quotas of ${project}?`, label: 'Reset', danger: true },
       h('p', {}, 'The limits of [central.quotas] apply again. Nothing is deleted if the project exceeds them.'), () => send('DELETE', undefined));
     return [

@@ -1,11 +1,12 @@
 // The settings of a zone's apex: the name servers for the registrar, further NS records, and the SOA timers.
 
 /** @import {NsRecords, Soa, Timer, ZonePage} from '../../types.js' */
+/** @import {UnsavedFields} from '../lib/resume.js' */
 import { completeValues } from '../lib/complete.js';
 import { h } from '../lib/dom.js';
 import { number, ttlText, words } from '../lib/format.js';
 import { live } from '../lib/live.js';
-import { card, field, form, input, notice, snippet, submit, toast } from '../lib/ui.js';
+import { card, field, form, notice, snippet, submit, toast } from '../lib/ui.js';
 
 /** @type {[Timer, label: string, meaning: string][]} */
 const TIMERS = [
@@ -15,10 +16,13 @@ const TIMERS = [
   ['expire', 'Expire', 'How long it serves the zone without a check'],
 ];
 
-/** @param {ZonePage} page */
-export function nameServersCard({ session, zone, call, changed, signal }) {
+/**
+ * @param {ZonePage} page
+ * @param {UnsavedFields} fields
+ */
+export function nameServersCard({ session, zone, call, changed, signal }, fields) {
   const extraForm = (/** @type {NsRecords} */ { extra, may_add: mayAdd }) => {
-    const names = input({ value: extra.join(', '), placeholder: 'ns.example.com.', 'data-key': 'extra' });
+    const names = fields.input('extra', { value: extra.join(', '), placeholder: 'ns.example.com.' });
     const hint = mayAdd
       ? 'For an outside secondary. Add it once it serves the zone: this gives it no transfers, and Ordain does not check it.'
       : 'You can remove them. Adding one needs an administrator.';
@@ -30,6 +34,7 @@ export function nameServersCard({ session, zone, call, changed, signal }) {
         throw new Error(`Conflict: someone else changed them to “${now.join(', ')}”. Save again to overwrite that.`);
       }
       await call('PUT', '/ns', { body: { extra: await completeValues(zone.name, 'NS', words(names.value)) } });
+      fields.forget(['extra']);
       toast('Saved');
       changed();
       await region.reload();
@@ -45,13 +50,16 @@ export function nameServersCard({ session, zone, call, changed, signal }) {
   return card('Name servers', region.element);
 }
 
-/** @param {ZonePage} page */
-export function timersCard({ session, call, changed, signal }) {
+/**
+ * @param {ZonePage} page
+ * @param {UnsavedFields} fields
+ */
+export function timersCard({ session, call, changed, signal }, fields) {
   const mayChange = session.permissions.update_zone_soa;
   const view = (/** @type {Soa} */ soa) => {
     const timers = TIMERS.map(([key, label, meaning]) => {
       // The limits are no attributes, because an imported value may be outside them and stay.
-      const control = input({ required: true, type: 'number', min: 0, value: soa[key], disabled: !mayChange, 'data-key': key });
+      const control = fields.input(key, { required: true, type: 'number', min: 0, value: soa[key], disabled: !mayChange });
       const { min, max } = soa.limits[key];
       return { key, control, element: field(label, control, `${meaning}${mayChange ? `: ${number(min)} to ${number(max)}` : ''}.`) };
     });
@@ -61,6 +69,7 @@ export function timersCard({ session, call, changed, signal }) {
     ], mayChange && submit('Save timers', ''), async () => {
       const edited = timers.filter(({ key, control }) => Number(control.value) !== soa[key]);
       if (edited.length > 0) await call('PATCH', '/soa', { body: Object.fromEntries(edited.map(({ key, control }) => [key, Number(control.value)])) });
+      fields.forget(timers.map(({ key }) => key));
       toast('Saved');
       changed();
       await region.reload();

@@ -4,6 +4,7 @@
 import { h } from '../lib/dom.js';
 import { absolute, number, words } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
+import { unsavedFields } from '../lib/resume.js';
 import { ask, button, card, field, form, input, notice, submit, toast } from '../lib/ui.js';
 import { nameServersCard, timersCard } from './apex.js';
 import { delegationCard } from './delegation.js';
@@ -44,10 +45,11 @@ async function remove({ zone, call }) {
 /** @param {ZonePage} page */
 export function settingsTab(page) {
   const { session: { permissions }, zone, call } = page;
-  const email = input({ required: true, value: zone.email });
-  const ttl = input({ required: true, type: 'number', min: 0, max: 2 ** 31 - 1, value: zone.ttl });
-  const masters = input({ required: true, value: zone.masters.join(', ') });
-  const description = input({ maxlength: 160, value: zone.description });
+  const fields = unsavedFields(page.signal);
+  const email = fields.input('email', { required: true, value: zone.email });
+  const ttl = fields.input('ttl', { required: true, type: 'number', min: 0, max: 2 ** 31 - 1, value: zone.ttl });
+  const masters = fields.input('masters', { required: true, value: zone.masters.join(', ') });
+  const description = fields.input('description', { maxlength: 160, value: zone.description });
   for (const control of [email, ttl, masters, description]) control.disabled = !permissions.update_zone;
   const isPrimary = zone.type === 'PRIMARY';
   /** @type {Record<string, unknown>} */
@@ -65,6 +67,7 @@ export function settingsTab(page) {
       throw new Error(`Conflict: someone else changed ${theirs}. Save again to overwrite that.`);
     }
     if (changes.length > 0) await call('PATCH', '', { body: Object.fromEntries(changes) });
+    fields.forget(['email', 'ttl', 'masters', 'description']);
     toast('Saved');
     // Draws the whole page again, whose heading shows these fields too.
     dispatchEvent(new Event('hashchange'));
@@ -77,8 +80,8 @@ export function settingsTab(page) {
         : field('Masters', masters, 'The servers to transfer the zone from.'),
       field('Description', description),
     ], permissions.update_zone && submit('Save', ''), save)),
-    nameServersCard(page),
-    isPrimary && timersCard(page),
+    nameServersCard(page, fields),
+    isPrimary && timersCard(page, fields),
     permissions.delete_zone && h('div', { class: 'card setting' },
       h('div', {}, h('h2', {}, 'Delete this zone'), h('p', { class: 'hint' }, 'It can be undeleted until it is purged. Export it first to keep it longer.')),
       button('Delete…', () => remove(page), { class: 'danger' })));
