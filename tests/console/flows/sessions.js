@@ -77,6 +77,21 @@ export function sessionTests() {
     });
   });
 
+  test('signing out with a draft asks first', async (t) => {
+    const { server, Token, zone } = await setUp(t);
+    await open(server, zone, async (page) => {
+      await signIn(page, { Token });
+      await addRecord(page, 'www', 'A', '192.0.2.1');
+      await click(page, 'Sign out');
+      await click(page, 'Cancel');
+      await shows(page, '1 change not applied yet');
+      await click(page, 'Sign out');
+      await click(page, 'Discard and sign out');
+      await signedOut([page], Token);
+      assert.doesNotMatch(await stored(page), /192\.0\.2\.1/);
+    });
+  });
+
   test('the end of a session keeps the input of the settings and of the quotas', async (t) => {
     const { server, zone } = await setUp(t);
     const Token = await server.token('operator', 'p1', 'admin');

@@ -7,8 +7,8 @@ import { ApiError, request } from './lib/api.js';
 import { credential, followOtherTabs, forget, forgetEverywhere, watchOtherTabs } from './lib/credential.js';
 import { fill, h } from './lib/dom.js';
 import { author, refreshTimes } from './lib/format.js';
-import { leftEditsPage } from './lib/resume.js';
-import { button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
+import { leftEditsPage, unappliedKeys } from './lib/resume.js';
+import { ask, button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
 import { changesPage } from './pages/changes.js';
 import { deletedPage } from './pages/deleted.js';
 import { importPage } from './pages/import.js';
@@ -86,6 +86,12 @@ async function signOut() {
   }
 }
 
+function confirmSignOut() {
+  if (unappliedKeys().length === 0) return signOut();
+  return ask({ title: 'Sign out?', label: 'Discard and sign out', danger: true },
+    h('p', {}, 'This tab has edits that are not applied yet. Signing out discards them.'), signOut);
+}
+
 /** @param {string} current */
 function drawHeader(current) {
   const link = (/** @type {string} */ name, /** @type {string} */ text) =>
@@ -106,7 +112,7 @@ function drawHeader(current) {
       strategy === 'none' ? 'No authentication' : (credential().issued ?? author(session.user_id ?? ''))),
     shortcuts,
     iconButton('theme', 'Switch between light and dark', toggleTheme),
-    session && strategy !== 'none' && button('Sign out', signOut, { class: 'quiet' })));
+    session && strategy !== 'none' && button('Sign out', confirmSignOut, { class: 'quiet' })));
 }
 
 /**
