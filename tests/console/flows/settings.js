@@ -91,7 +91,10 @@ export function settingsTests() {
       await steps(page);
     });
     await manage(async (page) => {
+      // A project without zones may be mistyped.
+      await shows(page, 'No zone belongs to a project');
       await click(page, 'Change limits');
+      await shows(page.getByRole('dialog'), 'No zone belongs to a project');
       await complete(page, { Zones: '1', 'Records in a zone': '' }, 'Save');
       await limitIs(page, /^1$/);
       await shows(row(page, 'Records in a zone'), 'None');
@@ -111,6 +114,7 @@ export function settingsTests() {
       assert.equal(await page.locator('main').locator('button, input').count(), 0);
     });
     await manage(async (page) => {
+      assert.equal(await page.getByText('No zone belongs to a project').count(), 0);
       await click(page, 'Reset to the defaults');
       await complete(page, {}, 'Reset');
       await limitIs(page, /^3$/);

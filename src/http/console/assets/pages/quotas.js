@@ -7,7 +7,7 @@ import { number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live, searchBox } from '../lib/live.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
-import { ask, badge, button, field, input, section, table, toast } from '../lib/ui.js';
+import { ask, badge, button, field, input, notice, section, table, toast } from '../lib/ui.js';
 
 const QUOTAS = Object.entries({
   zones: 'Zones',
@@ -42,6 +42,9 @@ export function quotasPage({ session, query, signal }) {
     return { project, path: `v2/quotas/${path}`, allProjects, rows: QUOTAS.map(([key, title]) => ({ key, title, ...usage[key] })) };
   };
   const region = live(signal, load, ({ project, path, allProjects, rows }) => {
+    // Ordain has no list of projects, so a project without zones is the only sign of a typing error.
+    const isEmpty = allProjects && rows.some(({ key, used: amount }) => key === 'zones' && amount === 0);
+    const doubt = () => isEmpty && notice('warn', `No zone belongs to a project “${project}”. Check the id: quotas can be set for any text.`);
     const send = async (/** @type {string} */ method, /** @type {object | undefined} */ body) => {
       await request(method, path, { body, allProjects });
       toast('Saved');
@@ -52,7 +55,7 @@ export function quotasPage({ session, query, signal }) {
         [key, input({ type: 'number', min: 0, max: 2 ** 31 - 1, value: limit < 0 ? '' : limit, placeholder: 'No limit', autofocus: at === 0 })]));
       restore(controls, saved);
       const fields = Object.values(controls).map((control, at) => field(rows[at]?.title ?? '', control));
-      const opened = ask({ title: `Quotas of ${project}`, label: 'Save' }, fields, () => {
+      const opened = ask({ title: `Quotas of ${project}`, label: 'Save' }, [doubt(), fields], () => {
         // A limit that is not sent keeps following the default.
         const limits = rows.map(({ key }) => [key, Number(controls[key]?.value || -1)]).filter(([, limit], at) => limit !== rows[at]?.limit);
         return limits.length > 0 && send('PATCH', Object.fromEntries(limits));
@@ -63,7 +66,7 @@ export function quotasPage({ session, query, signal }) {
     const reset = () => ask({ title: `Reset the quotas of ${project}?`, label: 'Reset', danger: true },
       h('p', {}, 'The limits of [central.quotas] apply again. Nothing is deleted if the project exceeds them.'), () => send('DELETE', undefined));
     return [
-      section(`Project ${project}`, table('quotas', ['Quota', 'Limit', 'Used'], rows.map(({ title, limit = -1, used: amount = null, zone = null }) =>
+      section(`Project ${project}`, doubt(), table('quotas', ['Quota', 'Limit', 'Used'], rows.map(({ title, limit = -1, used: amount = null, zone = null }) =>
         ({ cells: [title, limit < 0 ? 'None' : number(limit), used({ limit, used: amount, zone })] })))),
       session.permissions.set_quota
         ? h('div', { class: 'buttons' },
