@@ -79,6 +79,19 @@ export function fileTests() {
     });
   });
 
+  test('a file that is named for another zone gets a warning', async () => {
+    const content = zoneFile('x.', 'www A 192.0.2.2').replace('$ORIGIN x.\n', '');
+    await open(server, await server.zone('meant.example.'), async (page) => {
+      await shows(page, 'Add record');
+      await dropFile(page, 'else.example.zone', content);
+      await shows(page.getByRole('dialog'), 'else.example.zone is named for else.example., but would be applied to meant.example.');
+      await complete(page, {}, 'Cancel');
+      await dropFile(page, 'meant.example.zone', content);
+      await shows(page.getByRole('dialog'), 'Apply meant.example.zone');
+      assert.equal(await page.getByText('is named for').count(), 0);
+    });
+  });
+
   test('a file that deletes much of a zone needs a confirmation, and the oldest change can be rolled back', async () => {
     const hosts = Array.from({ length: 12 }, (_, at) => `host${at} A 192.0.2.${at}`);
     const zone = await server.importZone(zoneFile('mass.example.', ...hosts));

@@ -32,10 +32,10 @@ function located({ differences }, { path: [, item, , record], message }) {
 /**
  * @param {File} file
  * @param {Plan} first The plan without options.
- * @param {boolean} allProjects
+ * @param {{allProjects: boolean, caution?: string}} context
  * @param {(plan: Plan) => unknown} applied
  */
-export function openPlan(file, first, allProjects, applied) {
+export function openPlan(file, first, { allProjects, caution }, applied) {
   const editId = newEditId();
   const keep = h('input', { type: 'checkbox' });
   const ignore = input({ placeholder: '_acme-challenge.*:TXT' });
@@ -79,6 +79,7 @@ export function openPlan(file, first, allProjects, applied) {
   draw();
   dialog(`Apply ${file.name} to ${readable(first.zone_name ?? '')}`, (close) => form([
     h('p', { class: 'hint' }, 'The zone becomes equal to the file, in one step. History can roll that back.'),
+    caution && notice('warn', caution),
     h('div', { class: 'stack tight', onchange: changeOptions },
       field('Leave alone', ignore, 'Records of other writers, such as certificate clients, as PATTERN or PATTERN:TYPE.'),
       h('label', { class: 'check' }, keep, 'Keep recordsets that the file lacks')),

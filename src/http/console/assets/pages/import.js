@@ -12,6 +12,8 @@ import { openPlan, summary } from './apply.js';
 
 const CONTEXT_LINES = 2;
 const MAX_LINE_LENGTH = 500;
+/** Enough of a file to have its SOA record. */
+const FILE_START_BYTES = 16_384;
 
 /**
  * The files that were dropped on another page.
@@ -102,6 +104,18 @@ const refusedForDs = (message, force) => notice('bad',
   button('Import anyway', force, { class: 'small' }));
 
 /**
+ * The zone that an import would take a file for, if that is not the zone that it is to be applied to.
+ * @param {File} file
+ * @param {string | null} zone
+ */
+async function otherZoneOf(file, zone) {
+  const options = { query: { file_name: file.name }, body: file.slice(0, FILE_START_BYTES) };
+  /** @type {Plan | null} Only a warning depends on it, so a failure is ignored. */
+  const plan = await request('POST', 'v2/zones/tasks/plan', options).catch(() => null);
+  return plan?.zone_name && plan.zone_name.toLowerCase() !== zone?.toLowerCase() ? plan.zone_name : null;
+}
+
+/**
  * Imports one file, or offers to apply it if its zone exists, and shows the outcome in `element`.
  * @param {File} file
  * @param {HTMLElement} element
@@ -137,7 +151,9 @@ async function take(file, element, options) {
         : `${zone} already has the records of ${file.name}.`;
       fill(element, notice(others > 0 ? 'warn' : 'good', h('div', {}, outcome), zoneLink(plan.zone_id)), await withFindings(plan));
     } else if (plan.zone_id) {
-      const review = (/** @type {Plan} */ current) => openPlan(file, current, allProjects, (applied) =>
+      const other = query.zone_id && await otherZoneOf(file, plan.zone_name);
+      const caution = other ? `${file.name} is named for ${readable(other)}, but would be applied to ${zone}` : undefined;
+      const review = (/** @type {Plan} */ current) => openPlan(file, current, { allProjects, caution }, (applied) =>
         fill(element, notice('good', h('div', {}, `Applied ${file.name} to ${zone}`, h('small', {}, summary(applied))), zoneLink(plan.zone_id))));
       fill(element, notice('warn', h('div', {}, `${zone} exists, and differs from ${file.name}. Nothing has changed yet.`),
         button('Review', async () => review(await planFile()), { class: 'small', 'aria-label': `Review ${file.name}` })));
