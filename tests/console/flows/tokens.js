@@ -123,16 +123,18 @@ export function tokenTests() {
     assert.deepEqual(tokens.map((token) => [token.rules, token.networks]), [[rules, ['192.0.2.0/24']]]);
   });
 
-  test('a reader sees no control that would be refused', async () => {
+  test('a reader sees no control that would be refused, and is told why', async () => {
     const zone = await server.zone('read.example.', [['www', 'A', '192.0.2.1']]);
     await server.upsert(zone, 'read.example.', [['www', 'A', '192.0.2.2']]);
     await newToken('listed');
     await as(await server.token('viewer', 'web', 'reader'), '/zones', async (page) => {
       await shows(page, 'read.example.');
+      await shows(page, 'Your token may not create zones');
       await offers(page);
       assert.equal(await page.getByRole('link', { name: /Import|Deleted zones|Status/ }).count(), 0);
       await click(page, 'read.example.', 'link');
       await shows(page, '192.0.2.2');
+      await shows(page, 'Your token may not change the records of this zone');
       assert.equal(await page.getByRole('link', { name: 'Apply a file' }).count(), 0);
       await offers(page);
       for (const [tab, text] of [['History', 'Current'], ['DNSSEC', 'Unsigned']]) {
@@ -142,10 +144,12 @@ export function tokenTests() {
       }
       await click(page, 'Settings', 'link');
       await shows(page, 'Negative TTL');
+      await shows(page, 'Your token may not change the settings of this zone');
       await offers(page, 'Check again', 'Copy');
       assert.equal(await page.locator('input:enabled').count(), 0);
       await click(page, 'Tokens', 'link');
       await shows(page, 'listed');
+      await shows(page, 'Your token may not create or renew tokens');
       await offers(page);
     });
   });

@@ -166,7 +166,7 @@ export function tokensPage({ session, signal }) {
       return { items: tokens.map((token) => ({ ...token, zones, isExpired: isExpired(token) })), body };
     },
     view: (tokens) => (tokens.length === 0
-      ? empty('No tokens', mayCreate ? 'Create one for a colleague, a CI job or a certificate client.' : 'You cannot create one with this sign-in.')
+      ? empty('No tokens', mayCreate && 'Create one for a colleague, a CI job or a certificate client.')
       : table('tokens', ['Token', 'Access', 'Last used', 'Expires', ''], tokens.map((token) => ({
         cells: [
           [h('strong', {}, token.name), h('small', {}, 'Created ', time(token.created_at), creator(token))],
@@ -186,6 +186,7 @@ export function tokensPage({ session, signal }) {
     h('div', { class: 'heading' }, title,
       mayCreate && button([icon('plus'), 'New token'], () => create(undefined), { class: 'primary', 'aria-keyshortcuts': 'n' })),
     h('p', { class: 'lead' }, `Of the project ${session.project_id}. Static tokens, which are made on the server, are not listed.`),
+    !mayCreate && h('p', { class: 'hint scope' }, 'Your token may not create or renew tokens.'),
     list.element,
   ];
 }

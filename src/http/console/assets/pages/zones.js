@@ -160,6 +160,7 @@ export function zonesPage({ session, query, signal }) {
     h('div', { class: 'toolbar' }, search.element, session.is_admin && h('label', { class: 'check' }, all, 'All projects'),
       permissions.undelete_zone && h('a', { href: '#/deleted' }, 'Deleted zones'),
       permissions.get_quotas && h('a', { href: '#/quotas' }, 'Quotas')),
+    !mayCreateZone(session) && h('p', { class: 'hint scope' }, 'Your token may not create zones.'),
     zones.element,
     records.element,
     ticked.bar,

@@ -29,6 +29,25 @@ const TABS = [
   { name: 'settings', title: 'Settings', view: settingsTab },
 ];
 
+/** @type {Record<string, [permission: string, action: string]>} What each tab's controls need, so that their absence has a reason. */
+const TAB_ACTIONS = {
+  records: ['create_changeset', 'change the records of this zone'],
+  history: ['rollback_zone', 'roll this zone back'],
+  dnssec: ['update_zone_dnssec', 'change how this zone is signed'],
+  keys: ['create_update_key', 'create keys for this zone'],
+  settings: ['update_zone', 'change the settings of this zone'],
+};
+
+/**
+ * @param {ZonePage} page
+ * @param {string} tab
+ */
+function missingPermission({ session, zone }, tab) {
+  const [permission = '', action] = TAB_ACTIONS[tab] ?? [];
+  if (zone.type !== 'PRIMARY' && tab !== 'settings') return h('p', { class: 'hint scope' }, 'The records of a secondary zone are changed at its masters.');
+  return !session.permissions[permission] && h('p', { class: 'hint scope' }, `Your token may not ${action}.`);
+}
+
 /** @param {ZonePage} page */
 async function download({ zone, call, allProjects }) {
   const path = `v2/zones/tasks/exports/${(await call('POST', '/tasks/export')).id}`;
@@ -164,6 +183,6 @@ export async function zonePage(page, id, tabName) {
     zone.type === 'PRIMARY' ? zoneWarnings(context) : null,
     h('nav', { class: 'tabs', 'aria-label': 'Zone' }, tabs.map((tab) =>
       h('a', { href: `#/zones/${id}/${tab.name}`, 'aria-current': tab === current && 'page', 'data-key': tab.name }, tab.title))),
-    current ? current.view(context) : empty('There is no such tab', 'Choose one above.'),
+    current ? [missingPermission(context, current.name), current.view(context)] : empty('There is no such tab', 'Choose one above.'),
   ];
 }
