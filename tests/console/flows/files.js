@@ -114,4 +114,24 @@ export function fileTests() {
       await server.resolves('host1.mass.example', 'A', '192.0.2.1');
     });
   });
+
+  test('errors name the console’s fields, and not the API’s names, commands or parameters', async () => {
+    await open(server, await server.zone('terms.example.'), async (page) => {
+      await click(page, 'Add record');
+      const Values = Array.from({ length: 21 }, (_, at) => `192.0.2.${at}`).join('\n');
+      await refuses(page, { Name: 'many', Values }, 'Add to changes', 'Quota exceeded for records in a recordset.');
+      await complete(page, {}, 'Cancel');
+      await click(page.getByRole('banner'), 'Zones', 'link');
+      await click(page, 'New zone');
+      await refuses(page, { Name: 'terms.example' }, 'Create zone', 'A zone of this name exists already');
+      await complete(page, {}, 'Cancel');
+      await dropFiles(page, {
+        unnamed: zoneFile('x.').replace('$ORIGIN x.\n', ''),
+        including: zoneFile('including.example.', '$INCLUDE other'),
+        raw: '\0\0\0\x02\0\0\0\x01\0\0',
+      });
+      for (const text of ['or fill in “Zone name”, or use a file name', 'paste the content of the other file', 'named-compilezone']) await shows(page, text);
+      assert.doesNotMatch(await page.locator('main').innerText(), /ordain zone|\?name=|--name/);
+    });
+  });
 }

@@ -20,7 +20,7 @@ export function settingsTests() {
       await shows(page, '30 to 86,400');
       await enter(page, { 'Negative TTL': '5' });
       await click(page, 'Save timers');
-      await shows(page.getByRole('alert'), /minimum.*30/);
+      await shows(page.getByRole('alert'), /^Negative TTL must be from 30/);
       await enter(page, { 'Negative TTL': '7200', Expire: '1209600' });
       await click(page, 'Save timers');
       await shows(page, 'Negative answers get the zone’s lower TTL, 1 hour');
@@ -37,6 +37,8 @@ export function settingsTests() {
     };
     await open(server, `${zone}/settings`, async (page) => {
       await signIn(page, { Token: admin });
+      await save(page, '192.0.2.53');
+      await shows(page.getByRole('alert'), /^Further name servers: 192.0.2.53 is an address/);
       await save(page, 'ns3.');
       await shows(page.getByRole('alert'), 'ns3. is not a full host name');
       // A name without a dot is completed as in the editor, and is not published as a top-level domain.

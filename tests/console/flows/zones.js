@@ -200,7 +200,7 @@ export function zoneTests() {
       await enter(page, { 'Contact email': 'mine@example.org' });
       await server.api('PATCH', zone, { email: 'theirs@example.org', ttl: 77 });
       await click(page, 'Save');
-      await shows(page, 'Conflict: someone else changed email to “theirs@example.org”');
+      await shows(page, 'Conflict: someone else changed the contact email to “theirs@example.org”');
       assert.equal((await server.api('GET', zone)).email, 'theirs@example.org');
       await click(page, 'Save');
       await eventually(async () => assert.match((await server.dig('gone.example', 'SOA'))[0], / mine\.example\.org\. /));

@@ -147,7 +147,16 @@ export function patternWithin(text, zone) {
  */
 export const creator = ({ created_by: id, created_by_name: name }) => id && (name ? ` by ${name} (${id})` : ` by ${author(id)}`);
 
-/** @type {[advice: string | RegExp, control: string][]} The server's advice to run a command for which the console has a control. */
+/** The quotas' titles, by their names in the API. */
+export const QUOTA_TITLES = {
+  zones: 'Zones',
+  zone_recordsets: 'Recordsets in a zone',
+  zone_records: 'Records in a zone',
+  recordset_records: 'Records in a recordset',
+  api_export_size: 'Recordsets in an export',
+};
+
+/** @type {[advice: string | RegExp, control: string][]} The server's commands and names of fields, and the console's words for them. */
 const CONTROLS = [
   ['that `ordain zone dnssec show ZONE` prints', 'that the DNSSEC tab shows'],
   ['with `ordain zone ns ZONE --add HOST`', 'by entering it under “Further name servers”'],
@@ -157,6 +166,22 @@ const CONTROLS = [
   [/run `ordain zone undo [^`]*`/g, 'choose Undo at the later entry under Changes'],
   ['in the same change set', 'in the same draft'],
   ['in one change set', 'in one draft'],
+  ['run `ordain zone undelete ZONE`', 'undelete it under “Deleted zones”'],
+  ['with `--keep-keys`', 'with “Keep the keys working” ticked'],
+  ['add --force, or force=true in the API', 'use the ordain command with --force'],
+  [/add \?name=\S+ to the request; on the command line, use --name or/g, 'fill in “Zone name”, or use'],
+  [', or use `ordain zone import`', ''],
+  ['take the zone from the running server with `ordain zone import --from ADDRESS ZONE`, or ', ''],
+  ['see next_step', 'see “Next” on the DNSSEC tab'],
+  [/^Duplicate Zone(?=$|:)/g, 'A zone of this name exists already'],
+  [/^Duplicate RecordSet$/g, 'This name has records of this type already'],
+  [/^extra(?=: | must be )/g, 'Further name servers'],
+  [/^minimum(?= must be )/g, 'Negative TTL'],
+  [/^refresh(?= must be )/g, 'Refresh'],
+  [/^retry(?= must be )/g, 'Retry'],
+  [/^expire(?= must be | \(\d+\) must be )/g, 'Expire'],
+  ...Object.entries(QUOTA_TITLES).map(([name, title]) =>
+    /** @type {[RegExp, string]} */ ([new RegExp(`(?<=Quota exceeded for [\\w ,]*)\\b${name}\\b`, 'g'), title.toLowerCase()])),
 ];
 
 /**

@@ -4,7 +4,7 @@
 import { HOW_TO_FORCE, finished, request } from '../lib/api.js';
 import { completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { count, inConsoleTerms } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, empty, field, input, notice } from '../lib/ui.js';
 import { hiddenInParent } from '../zone/warnings.js';
@@ -82,7 +82,8 @@ function listing(lines, findings) {
  * @param {Findings} result
  */
 async function report(file, { errors = [], warnings = [], total_errors: errorCount = 0, total_warnings: warningCount = 0 }) {
-  const findings = [...errors.map((one) => ({ ...one, tone: 'bad' })), ...warnings.map((one) => ({ ...one, tone: 'warn' }))];
+  const shown = (/** @type {Finding} */ { line, message }, /** @type {string} */ tone) => ({ line, message: inConsoleTerms(message), tone });
+  const findings = [...errors.map((one) => shown(one, 'bad')), ...warnings.map((one) => shown(one, 'warn'))];
   const omitted = errorCount + warningCount - findings.length;
   return [
     findings.filter(({ line }) => line === null).map(({ tone, message }) => notice(tone, message)),
@@ -100,7 +101,7 @@ const zoneLink = (id) => h('a', { class: 'button small', href: `#/zones/${id}` }
  * @param {() => unknown} force
  */
 const refusedForDs = (message, force) => notice('bad',
-  h('div', {}, `Nothing was imported. ${message.split(HOW_TO_FORCE)[0]}`),
+  h('div', {}, `Nothing was imported. ${inConsoleTerms(message).split(HOW_TO_FORCE)[0]}`),
   button('Import anyway', force, { class: 'small' }));
 
 /**
@@ -173,7 +174,7 @@ async function take(file, element, options) {
       fill(element, task.status === 'COMPLETE'
         ? notice('good', h('div', {}, `Imported ${file.name} as ${zone}`, warningCount ? h('small', {}, `With ${count(warningCount, 'warning')}`) : null),
           zoneLink(task.zone_id))
-        : failed(`Nothing was imported. ${errorCount ? `${file.name} has ${count(errorCount, 'error')}.` : `${file.name}: ${task.message}`}`),
+        : failed(`Nothing was imported. ${errorCount ? `${file.name} has ${count(errorCount, 'error')}.` : `${file.name}: ${inConsoleTerms(task.message ?? '')}`}`),
       hiddenInParent(status?.warnings),
       await withFindings(task));
     }

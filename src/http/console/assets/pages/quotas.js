@@ -3,19 +3,13 @@
 /** @import {Page, Usage} from '../../types.js' */
 import { request } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { number } from '../lib/format.js';
+import { QUOTA_TITLES, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live, searchBox } from '../lib/live.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { ask, badge, button, field, input, notice, section, table, toast } from '../lib/ui.js';
 
-const QUOTAS = Object.entries({
-  zones: 'Zones',
-  zone_recordsets: 'Recordsets in a zone',
-  zone_records: 'Records in a zone',
-  recordset_records: 'Records in a recordset',
-  api_export_size: 'Recordsets in an export',
-});
+const QUOTAS = Object.entries(QUOTA_TITLES);
 
 /** @param {Usage} usage */
 function used({ limit, used: amount, zone }) {

@@ -11,6 +11,9 @@ import { delegationCard } from './delegation.js';
 
 /** @typedef {{dependents: {name: string, type: string, record: string}[], total: number}} Dependents */
 
+/** @type {Record<string, string>} */
+const FIELD_NAMES = { email: 'contact email', ttl: 'default TTL', masters: 'masters', description: 'description' };
+
 /** @param {Dependents | null} found Null if the check has failed. */
 function dependentsView(found) {
   if (!found) return h('p', { class: 'hint' }, 'The search for records that depend on this zone has failed.');
@@ -63,7 +66,7 @@ export function settingsTab(page) {
     const conflicts = changes.map(([key]) => key).filter((key) => differs(key, stored[key]));
     for (const key of conflicts) base[key] = stored[key];
     if (conflicts.length > 0) {
-      const theirs = conflicts.map((key) => `${key} to “${stored[key] ?? ''}”`).join(' and ');
+      const theirs = conflicts.map((key) => `the ${FIELD_NAMES[key]} to “${stored[key] ?? ''}”`).join(' and ');
       throw new Error(`Conflict: someone else changed ${theirs}. Save again to overwrite that.`);
     }
     if (changes.length > 0) await call('PATCH', '', { body: Object.fromEntries(changes) });

@@ -3,7 +3,7 @@
 /** @import {Remarks, Warning, Zone, ZonePage} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { fill, h } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { count, inConsoleTerms } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { live } from '../lib/live.js';
 import { badge, notice } from '../lib/ui.js';
@@ -16,10 +16,11 @@ const MAX_UNFOLDED = 3;
 /** @param {Warning} warning */
 const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
   h('code', { class: 'line' }, [readable(name), type, record].filter(Boolean).join(' ')),
-  `${harm.charAt(0).toUpperCase()}${harm.slice(1)}; ${correction}.`));
+  `${harm.charAt(0).toUpperCase()}${harm.slice(1)}; ${inConsoleTerms(correction)}.`));
 
 /** @param {Warning} warning */
-export const warningText = ({ name, type, record, harm, correction }) => `${[name, type, record].filter(Boolean).join(' ')}: ${harm}; ${correction}.`;
+export const warningText = ({ name, type, record, harm, correction }) =>
+  `${[name, type, record].filter(Boolean).join(' ')}: ${harm}; ${inConsoleTerms(correction)}.`;
 
 /**
  * Folds notes away, since they probably need no action.
