@@ -94,4 +94,26 @@ export function layoutTests() {
       assert.equal(await page.locator('.errors tbody tr').count(), 1);
     });
   });
+
+  test('the keyboard’s focus stays in the page after Apply, Discard and the last Next', async (t) => {
+    const server = await Server.dev();
+    t.after(() => server.stop());
+    const hosts = Array.from({ length: 110 }, (_, at) => [`host${100 + at}`, 'A', `192.0.2.${at}`]);
+    await open(server, await server.zone('focus.example.', hosts), async (page) => {
+      const keepsFocus = async () => {
+        await page.locator('dialog').waitFor({ state: 'detached' });
+        assert.equal(await page.locator('main :focus').count(), 1);
+      };
+      await click(page, 'Delete host100 A');
+      await applyDraft(page, 'Apply 1 change');
+      await keepsFocus();
+      await click(page, 'Delete host101 A');
+      await click(page, 'Discard');
+      await click(page.getByRole('dialog'), 'Discard');
+      await keepsFocus();
+      await click(page, 'Next');
+      await shows(page, 'Page 2');
+      await keepsFocus();
+    });
+  });
 }

@@ -49,15 +49,21 @@ export function svg(tag, attributes, ...children) {
 }
 
 /**
- * Replaces the children. If one of them had the focus, it goes to the new element with the same `data-key`.
+ * Replaces the children. If one of them had the focus, it goes to the new element with the same `data-key`, or else to
+ * the parent, so that the keyboard goes on from there.
  * @param {Element} parent
  * @param {...Child} children
  */
 export function fill(parent, ...children) {
-  const key = parent.contains(document.activeElement) && document.activeElement?.getAttribute('data-key');
+  const hadFocus = parent.contains(document.activeElement);
+  const key = hadFocus && document.activeElement?.getAttribute('data-key');
   parent.replaceChildren(...nodes(children));
   const successor = key && parent.querySelector(`[data-key="${CSS.escape(key)}"]`);
   if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
+  if (hadFocus && !parent.contains(document.activeElement) && parent instanceof HTMLElement) {
+    if (!parent.hasAttribute('tabindex')) parent.tabIndex = -1;
+    parent.focus({ preventScroll: true });
+  }
 }
 
 const ICONS = {

@@ -75,7 +75,11 @@ function scope(page) {
 function draftBar(page, draft) {
   const amount = count(draft.edits.length, 'change');
   const discard = () => ask({ title: `Discard ${amount}?`, label: 'Discard', danger: true },
-    h('p', {}, 'The zone stays as it is.'), () => draft.replace([]));
+    h('p', {}, 'The zone stays as it is.'), (close) => {
+      // Closing first returns the focus to the bar, which keeps it when it is emptied.
+      close();
+      draft.replace([]);
+    });
   return mayEdit(page) && draft.edits.length > 0 && h('div', {},
     h('span', {}, `${amount} not applied yet`),
     button('Discard', discard, { class: 'quiet' }),
