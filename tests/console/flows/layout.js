@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PHONE, addRecord, applyDraft, click, open, row, shows, texts } from '../support/browser.js';
+import { PHONE, addRecord, applyDraft, assertAccessible, click, open, row, shows, texts } from '../support/browser.js';
 import { Server, eventually, startRelay } from '../support/server.js';
 
 /** Whether an element is inside the window and not covered. */
@@ -115,5 +115,19 @@ export function layoutTests() {
       await shows(page, 'Page 2');
       await keepsFocus();
     });
+  });
+
+  test('on a phone, the badge of a name server with a long name stays on the screen', async (t) => {
+    const server = await Server.dev();
+    t.after(() => server.stop());
+    const name = 'ns1.authoritative-dns.datacenter-north.example.net.';
+    const nameservers = ['192.0.2.53', '2001:db8:1234:5678::53'].map((host) => ({ name, host, port: 53, state: 'CURRENT', error: null }));
+    await open(server, '/zones', async (page) => {
+      await page.route('**/nameservers/status', (route) => route.fulfill({ json: { status: 'ACTIVE', serial: 1, nameservers } }));
+      await page.goto(`${server.console}#${await server.zone('phone.example.')}`);
+      const { x, width } = await page.locator('.propagation .badge').last().boundingBox();
+      assert.ok(x + width <= PHONE.width, `the badge ends at ${x + width}`);
+      await assertAccessible(page);
+    }, { viewport: PHONE });
   });
 }
