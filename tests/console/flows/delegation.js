@@ -1,11 +1,13 @@
-// What the console shows of the parent zone. A parent needs port 53, so the API's answers about one are supplied here.
+// What the console shows of the parent zone. A parent needs port 53, so most tests supply the API's answers about one.
 
 import assert from 'node:assert/strict';
+import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
-import { MARKUP, click, dropFiles, open, row, shows, texts } from '../support/browser.js';
+import { MARKUP, click, dropFiles, open, refuses, row, shows, texts } from '../support/browser.js';
 import { zoneFile } from '../support/examples.js';
-import { Server } from '../support/server.js';
+import { startForwarder } from '../support/resolver.js';
+import { QUICK_DNSSEC, Server, startRelay } from '../support/server.js';
 
 export function delegationTests() {
   let server;
@@ -20,6 +22,33 @@ export function delegationTests() {
       await click(page, 'Check again');
       await shows(page, MARKUP);
       await shows(page, 'Check later.');
+    });
+  });
+
+  test('the card follows the delegation at a real parent', { skip: process.getuid() !== 0 && 'port 53 needs root' }, async (t) => {
+    const address = `127.53.${randomInt(1, 255)}.${randomInt(1, 255)}`;
+    const parent = await Server.dev({}, address);
+    t.after(() => parent.stop());
+    await parent.zone('ordain.test.', [['ns1', 'A', address]]);
+    const registry = await parent.zone('example.org.');
+    const own = await Server.serve(`delegation.resolvers = ["${await startForwarder(address)}"]`, await startRelay());
+    t.after(() => own.stop());
+    await open(own, `${await own.zone('child.example.org.')}/settings`, async (page) => {
+      const card = page.locator('.delegation');
+      const header = page.locator('.heading.zone');
+      const delegateTo = async (...hosts) => {
+        await parent.upsert(registry, 'example.org.', [['child', 'NS', ...hosts]]);
+        await click(page, 'Check again');
+      };
+      await shows(header, 'Not delegated');
+      await delegateTo('ns1.example.net.', 'ns.former.example.com.');
+      await shows(card.locator('.notice.warn'), 'ns.former.example.com');
+      await shows(header, 'Partly delegated');
+      await delegateTo('ns1.example.net.', 'ns2.example.net.');
+      await card.locator('.notice.good').waitFor();
+      await shows(header, 'Active, delegated here');
+      await delegateTo('ns.former.example.com.');
+      await shows(header, 'Delegation lost');
     });
   });
 
@@ -73,6 +102,21 @@ export function delegationTests() {
       await click(page, 'Confirm anyway');
       await page.getByRole('dialog').waitFor({ state: 'detached' });
       assert.deepEqual(queries, ['?step=ds_removed', '?step=ds_removed&force=true']);
+    });
+  });
+
+  test('a confirmation of the DS record is refused if signing was switched off meanwhile', async (t) => {
+    const own = await Server.dev(QUICK_DNSSEC);
+    t.after(() => own.stop());
+    const zone = await own.shortLivedZone('stale.example.');
+    await own.api('PUT', `${zone}/dnssec`, { enabled: true });
+    await open(own, `${zone}/dnssec`, async (page) => {
+      await click(page, 'The DS record is in place');
+      await own.api('PUT', `${zone}/dnssec`, { enabled: false });
+      await shows(page, 'The DS record is removed');
+      await refuses(page, {}, 'Confirm', 'The confirmation is for another step');
+      assert.equal((await own.api('GET', `${zone}/dnssec`)).next_step.waits_for, 'ds_removed');
+      assert.equal((await own.dig('stale.example', 'DNSKEY')).length, 1);
     });
   });
 

@@ -1,9 +1,10 @@
-// A recursive resolver on loopback, for the targets of ALIAS records.
+// Recursive resolvers on loopback, for the targets of ALIAS records and for finding a parent zone.
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 
 const [HEADER_OCTETS, TYPE_A, SERVFAIL] = [12, 1, 2];
+const RECURSION_AVAILABLE = 0x80;
 
 /**
  * Answers every A query with `addresses`, and other types with no data. While `addresses` is null, it answers SERVFAIL.
@@ -24,4 +25,22 @@ export async function startResolver(addresses) {
     socket.send(Buffer.from([...header, ...query.subarray(HEADER_OCTETS, nameEnd + 4), ...records]), from.port, from.address);
   });
   return resolver;
+}
+
+/** Passes every query on to the name server on port 53 of `host`, and answers as a resolver. Returns its own address. */
+export async function startForwarder(host) {
+  const socket = createSocket('udp4').bind(0, '127.0.0.1');
+  await once(socket, 'listening');
+  const clients = new Map();
+  socket.unref().on('message', (message, from) => {
+    const id = message.readUInt16BE();
+    if (from.address === host && from.port === 53) {
+      message[3] |= RECURSION_AVAILABLE;
+      socket.send(message, clients.get(id), '127.0.0.1');
+    } else {
+      clients.set(id, from.port);
+      socket.send(message, 53, host);
+    }
+  });
+  return `127.0.0.1:${socket.address().port}`;
 }

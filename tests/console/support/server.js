@@ -64,10 +64,10 @@ export function start(program, args, env = {}) {
 }
 
 export class Server {
-  /** Runs `ordain dev`, and takes the console's address from what it prints. */
-  static async dev(env) {
-    const server = new Server(await freePort(), await freePort());
-    const listen = ['--api', `127.0.0.1:${server.port}`, '--dns', `127.0.0.1:${server.dnsPort}`];
+  /** Runs `ordain dev`, and takes the console's address from what it prints. With `dnsHost`, it serves DNS on port 53 there. */
+  static async dev(env, dnsHost) {
+    const server = new Server(await freePort(), dnsHost ? 53 : await freePort());
+    const listen = ['--api', `127.0.0.1:${server.port}`, '--dns', `${dnsHost ?? '127.0.0.1'}:${server.dnsPort}`];
     server.process = start(process.env.ORDAIN_BIN, ['dev', '--data-dir', server.folder, ...listen], env);
     server.console = await eventually(() => {
       const link = /Web console: (\S+)\n/.exec(server.log());
