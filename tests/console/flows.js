@@ -8,6 +8,7 @@ import { delegationTests } from './flows/delegation.js';
 import { editTests } from './flows/edits.js';
 import { editorTests } from './flows/editor.js';
 import { fileTests } from './flows/files.js';
+import { historyTests } from './flows/history.js';
 import { layoutTests } from './flows/layout.js';
 import { lostResponseTests } from './flows/lost-responses.js';
 import { manyZoneTests } from './flows/many-zones.js';
@@ -26,6 +27,7 @@ describe('the console', () => {
   after(closeBrowser);
   describe('zones', zoneTests);
   describe('records', recordTests);
+  describe('history', historyTests);
   describe('bulk changes', bulkTests);
   describe('many zones', manyZoneTests);
   describe('edits', editTests);

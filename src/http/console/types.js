@@ -61,11 +61,14 @@
  * @typedef {{holder: 'project' | 'other_project' | 'alias' | 'service', update: boolean, delete: boolean}} Access
  * @typedef {{state: string, addresses: string[], resolved_at: string | null, checked_at: string | null,
  *   error: string | null}} Alias
- * @typedef {{name: string, type: string, old: Content | null, new: Content | null}} Difference
+ * @typedef {{name: string, type: string, old: Content | null, new: Content | null,
+ *   description?: {old: string | null, new: string | null}}} Difference `description` is there only if it changes.
+ * @typedef {{old: number, new: number}} TtlChange
  * @typedef {Difference & {old: Recordset | null, from?: string[]}} Edit An edit that has not been applied yet.
  *   `from` has the keys of the recordsets that are deleted in exchange, as after a rename.
  * @typedef {{generation: number, serial: number | null, created_at: string, user_id: string | null,
- *   recordsets: Difference[], dnssec?: string, previous_serial?: number, edit_id?: string, shortened?: boolean}} Change
+ *   recordsets: Difference[], dnssec?: string, previous_serial?: number, edit_id?: string, shortened?: boolean,
+ *   zone_ttl?: TtlChange}} Change
  * @typedef {Omit<Change, 'serial'> & {zone_id: string, zone_name: string, zone_deleted: boolean, event: string}} UserChange
  * @typedef {{zone_id: string, zone_name: string, recordset_id: string, name: string, type: string, record: string,
  *   in_network: boolean}} RecordMatch
@@ -76,7 +79,7 @@
  * @typedef {Findings & {id: string, status: string, message: string | null, zone_id: string | null}} Task
  * @typedef {Required<Findings> & {zone_id: string | null, zone_name: string | null, mass_deletion: boolean,
  *   summary: Record<'create' | 'replace' | 'delete' | 'unchanged' | 'left_alone', number>,
- *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null,
+ *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null, zone_ttl?: TtlChange,
  *   notes?: Finding[], total_notes?: number, pasted?: {rows: PastedRow[], warnings_if_shared: string[], table?: PastedTable}}} Plan
  * @typedef {{warnings?: Warning[], notes?: Warning[]}} Remarks
  * @typedef {Record<'name' | 'type' | 'ttl' | 'value', string> & {line: number, errors: string[]}} PastedRow

@@ -40,5 +40,5 @@ export const alike = (items, read) => grouped(items, (item) => {
 export function effects(differences) {
   const only = (/** @type {Content | null} */ one, /** @type {Content | null} */ other) =>
     one && [one.ttl, one.records.filter((text) => !other?.records.includes(text))];
-  return differences.map(({ name, type, old, new: now }) => [name, type, only(old, now), only(now, old)]);
+  return differences.map(({ name, type, old, new: now, description }) => [name, type, only(old, now), only(now, old), description]);
 }

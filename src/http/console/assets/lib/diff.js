@@ -1,6 +1,6 @@
-// Shows how a recordset differs between two states.
+// Shows how a recordset or a zone's TTL differs between two states.
 
-/** @import {Content, Difference} from '../../types.js' */
+/** @import {Content, Difference, TtlChange} from '../../types.js' */
 import { h } from './dom.js';
 import { count, ttlText } from './format.js';
 import { readable } from './idn.js';
@@ -15,7 +15,7 @@ const SHOWN_AT_FIRST = 20;
 function groups(content) {
   if (!content) return [[], [], []];
   const { records, ttl, description } = content;
-  return [records, ttl === null ? [] : [`TTL: ${ttlText(ttl)}`], description ? [`Description: ${description}`] : []];
+  return [records.length > 0 ? records : ['No records'], ttl === null ? [] : [`TTL: ${ttlText(ttl)}`], description ? [`Description: ${description}`] : []];
 }
 
 /**
@@ -26,7 +26,13 @@ export const isSame = (one, other) =>
   !one === !other && JSON.stringify(groups(one).flat().sort()) === JSON.stringify(groups(other).flat().sort());
 
 /** @param {Difference} difference */
-export function diff({ name, type, old, new: now }) {
+export function diff({ name, type, description, ...states }) {
+  const described = (/** @type {'old' | 'new'} */ side) => {
+    const content = states[side];
+    return content && description ? { ...content, description: description[side] } : content;
+  };
+  const old = described('old');
+  const now = described('new');
   const line = (/** @type {'ins' | 'del' | 'span'} */ tag, /** @type {string} */ text) => h(tag, {}, text);
   const [word, tone] = !old ? ['Added', 'good'] : !now ? ['Deleted', 'bad'] : ['Changed', 'warn'];
   return h('div', { class: 'diff' },
@@ -38,12 +44,20 @@ export function diff({ name, type, old, new: now }) {
     })));
 }
 
-/** @param {Difference[]} differences */
-export function diffs(differences) {
+/** @param {TtlChange} change */
+const ttlDiff = (change) => h('div', { class: 'diff' },
+  h('div', { class: 'subject' }, 'The zone’s default TTL', badge('Changed', 'warn')),
+  h('div', { class: 'lines' }, h('del', {}, ttlText(change.old)), h('ins', {}, ttlText(change.new))));
+
+/**
+ * @param {Difference[]} differences
+ * @param {TtlChange} [zoneTtl]
+ */
+export function diffs(differences, zoneTtl) {
   const rest = differences.slice(SHOWN_AT_FIRST);
   const more = button(`Show ${count(rest.length, 'more recordset')}`, () => {
     for (const one of rest) more.before(diff(one));
     more.remove();
   });
-  return h('div', { class: 'stack tight' }, differences.slice(0, SHOWN_AT_FIRST).map(diff), rest.length > 0 && more);
+  return h('div', { class: 'stack tight' }, zoneTtl && ttlDiff(zoneTtl), differences.slice(0, SHOWN_AT_FIRST).map(diff), rest.length > 0 && more);
 }

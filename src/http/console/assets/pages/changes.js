@@ -14,11 +14,13 @@ import { likewise, reviewPlans } from './plans.js';
 
 /**
  * Who did what, as in "ada added www A".
- * @param {Pick<Change, 'user_id' | 'recordsets'> & {event?: string}} change
+ * @param {Pick<Change, 'user_id' | 'recordsets' | 'zone_ttl'> & {event?: string}} change
  * @param {string} zone
  */
-export function headline({ user_id: user, recordsets, event }, zone) {
+export function headline({ user_id: user, recordsets, event, zone_ttl: zoneTtl }, zone) {
   const [who, [first]] = [author(user ?? 'Ordain'), recordsets];
+  // The TTL is also that of the SOA and NS records, which a zone's history may list with it.
+  if (zoneTtl && recordsets.every(({ name, type }) => name === zone && ['SOA', 'NS'].includes(type))) return `${who} changed the zone’s TTL`;
   if (!first) return `${who} ${!event || event === 'settings' ? 'changed' : event} the zone`;
   const verb = recordsets.every((set) => !set.old) ? 'added' : recordsets.every((set) => !set.new) ? 'deleted' : 'changed';
   return `${who} ${verb} ${recordsets.length > 1 ? count(recordsets.length, 'recordset') : `${readable(shortened(first.name, zone))} ${first.type}`}`;
@@ -27,21 +29,22 @@ export function headline({ user_id: user, recordsets, event }, zone) {
 /**
  * The button that undoes a change, if the user may.
  * @param {{session: Page['session'], zone: {id: string, name: string}, allProjects: boolean, changed: () => unknown}} place
- * @param {Pick<Change, 'generation' | 'recordsets'>} change
+ * @param {Pick<Change, 'generation' | 'recordsets' | 'zone_ttl'>} change
  */
-export function undoButton({ session, zone, allProjects, changed }, { generation, recordsets }) {
+export function undoButton({ session, zone, allProjects, changed }, { generation, recordsets, zone_ttl: zoneTtl }) {
   const title = `Undo change ${generation} of ${readable(zone.name)}`;
   const undo = () =>
     reviewPlans({ title, zones: [zone], edit: { undo: { generation } }, editId: undoId(newEditId()), allProjects, applied: changed });
-  return session.permissions.create_changeset && recordsets.every((set) => isCoveredByRules({ session, zone }, set)) &&
+  const { permissions } = session;
+  return permissions.create_changeset && (!zoneTtl || permissions.update_zone) && recordsets.every((set) => isCoveredByRules({ session, zone }, set)) &&
     button([icon('undo'), 'Undo'], undo, { class: 'small', 'data-key': `undo ${zone.id} ${generation}` });
 }
 
-/** @param {Pick<Change, 'recordsets' | 'shortened'>} change */
+/** @param {Pick<Change, 'recordsets' | 'shortened' | 'zone_ttl'>} change */
 export const changeView = (change) => (change.shortened
   ? h('details', {}, h('summary', {}, 'Too large to show. It changes at least these recordsets.'),
-    change.recordsets.map(({ name, type }) => `${readable(name)} ${type}`).join(', '))
-  : diffs(change.recordsets));
+    change.recordsets.map(({ name, type }) => `${readable(name)} ${type}`).join(', '), diffs([], change.zone_ttl))
+  : diffs(change.recordsets, change.zone_ttl));
 
 /**
  * The zones in which an edit can be undone, and a sentence for each of its other zones.
@@ -82,7 +85,7 @@ function editEntry({ session, allProjects, changed }, id, changes) {
       session.permissions.create_changeset && changes.some(mayUndo) &&
         button([icon('undo'), 'Undo'], undo, { class: 'small', 'data-key': `undo ${id}` })),
     h('div', { class: 'stack tight' },
-      alike([...changes].reverse(), (change) => [change.zone_name, effects(change.recordsets)]).map(([one, ...others]) =>
+      alike([...changes].reverse(), (change) => [change.zone_name, [effects(change.recordsets), change.zone_ttl]]).map(([one, ...others]) =>
         [zoneView(one), likewise(others.map((change) => change.zone_name), () => others.map(zoneView))])));
 }
 
@@ -109,7 +112,8 @@ export function changesPage({ session, query, signal }) {
           h('strong', {}, headline(change, zone.name)),
           zoneLink(change),
           h('span', { class: 'hint' }, time(change.created_at))),
-        change.event === 'records' && !change.zone_deleted && undoButton({ session, zone, allProjects: all.checked, changed: restart }, change)),
+        (change.event === 'records' || change.zone_ttl) && !change.zone_deleted &&
+          undoButton({ session, zone, allProjects: all.checked, changed: restart }, change)),
       changeView(change));
   };
   // Clients choose an edit's id, so an entry joins only the changes of one author.

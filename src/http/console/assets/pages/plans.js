@@ -166,7 +166,7 @@ function outcomeView([{ name, state, plan, error }, ...others]) {
     h('div', { class: 'row' },
       h('h3', {}, state === 'Applied' ? h('a', { href: `#/zones/${plan?.zone_id}` }, readable(name)) : readable(name)), badge(state, TONES[state])),
     error && notice('bad', error),
-    state === 'Planned' && plan && diffs(plan.differences),
+    state === 'Planned' && plan && diffs(plan.differences, plan.zone_ttl),
     likewise(others.map((one) => one.name), () => others.map((one) => outcomeView([one]))));
 }
 
@@ -216,7 +216,7 @@ export function reviewPlans(given) {
     const [states, planned] = [Object.keys(TONES).filter((state) => having(state).length > 0), having('Planned').length];
     fill(status, h('strong', {}, states.map((state) => `${count(having(state).length, 'zone')} ${state.toLowerCase()}`).join(', ')));
     const groups = alike(states.flatMap(having), ({ name, state, plan, error }) =>
-      [name, [state, error, state === 'Planned' && plan && effects(plan.differences)]]);
+      [name, [state, error, state === 'Planned' && plan && [effects(plan.differences), plan.zone_ttl]]]);
     fill(list, groups.map(outcomeView));
     fill(remarks, warningsView(outcomes));
     fill(notes, notesView(byZones(outcomes, noteTexts)));
