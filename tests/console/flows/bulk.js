@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { PHONE, addRecord, applyDraft, assertAccessible, click, complete, editRecord, enter, open, refuses, row, shows, texts } from '../support/browser.js';
+import { zoneFile } from '../support/examples.js';
 import { Server, eventually } from '../support/server.js';
 
 const tick = (page, label) => page.getByRole('checkbox', { name: `Select ${label}`, exact: true }).check();
@@ -111,6 +112,53 @@ export function bulkTests() {
       await server.resolves('b.chain.example', 'A', '192.0.2.1');
       await server.resolves('c.chain.example', 'A', '192.0.2.3');
       await server.resolves('a.chain.example', 'A');
+    });
+  });
+
+  test('a draft of over 1000 recordsets can be edited further, and applies as one change', async (t) => {
+    const own = await Server.dev({ ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDSETS: '5000', ORDAIN__CENTRAL__QUOTAS__ZONE_RECORDS: '5000' });
+    t.after(() => own.stop());
+    const hosts = ['desk', 'room'].flatMap((prefix) => Array.from({ length: 999 }, (_, at) => `${prefix}${at} A 192.0.2.1`));
+    const zone = await own.importZone(zoneFile('large.example.', ...hosts));
+    await open(own, zone, async (page) => {
+      for (const prefix of ['desk', 'room']) {
+        await enter(page, { 'Search records': prefix });
+        await page.waitForURL(`**?q=${prefix}`);
+        await page.locator('.live[aria-busy]').waitFor({ state: 'detached' });
+        await shows(page, /^999 recordsets$/);
+        await tick(page, `${prefix}0 A`);
+        await click(page, 'Select all');
+        await shows(page, '999 selected');
+        await click(page, 'Set TTL');
+        await complete(page, { 'TTL in seconds': '120' }, 'Add to changes');
+      }
+      await page.reload();
+      await addRecord(page, 'last', 'A', '192.0.2.2');
+      await applyDraft(page, 'Apply 1,999 changes');
+      await own.resolves('last.large.example', 'A', '192.0.2.2');
+      assert.equal((await own.api('GET', `${zone}/recordsets?ttl=120&limit=1`)).metadata.total_count, 1998);
+    });
+  });
+
+  test('a draft that does not fit the tab’s storage is kept, and applies', async () => {
+    await open(server, await server.zone('full.example.'), async (page) => {
+      await page.evaluate(() => {
+        // Fills the storage, and leaves less room than the edit needs.
+        for (let size = 2 ** 23; size >= 1; size /= 2) {
+          try {
+            sessionStorage.setItem('filler', (sessionStorage.getItem('filler') ?? '') + 'x'.repeat(size));
+          } catch (error) {
+            if (error.name !== 'QuotaExceededError') throw error;
+          }
+        }
+        sessionStorage.setItem('filler', sessionStorage.getItem('filler').slice(100));
+      });
+      await addRecord(page, 'www', 'A', '192.0.2.1');
+      await shows(page, 'too large to outlast a reload');
+      await click(page, 'History', 'link');
+      await click(page, 'Records', 'link');
+      await applyDraft(page, 'Apply 1 change');
+      await server.resolves('www.full.example', 'A', '192.0.2.1');
     });
   });
 }

@@ -3,6 +3,15 @@
 /** @import {Content, Edit, Recordset, ZonePage} from '../../types.js' */
 import { isSame } from '../lib/diff.js';
 import { literal } from '../lib/format.js';
+import { toast } from '../lib/ui.js';
+
+/** The members of a recordset that a draft does not need. Browsers give a tab about 5 MB of storage. */
+const UNSTORED = new Set(['links', 'zone_id', 'zone_name', 'project_id', 'created_at', 'updated_at', 'action']);
+
+/** @type {Map<string, Edit[]>} The drafts that are too large for the tab's storage, by their storage keys. */
+const oversized = new Map();
+/** Stands in the storage for such a draft, so that a sign-out or another user ends it like any other. */
+const OVERSIZED = 'null';
 
 /** @param {{name: string, type: string}} set */
 export const keyOf = ({ name, type }) => `${name.toLowerCase()} ${type}`;
@@ -48,6 +57,7 @@ export class Draft {
     this.changed = changed;
     /** @type {Edit[]} */
     this.edits = JSON.parse(sessionStorage.getItem(this.storageKey) ?? '[]');
+    if (sessionStorage.getItem(this.storageKey) === OVERSIZED) this.edits = oversized.get(this.storageKey) ?? [];
   }
 
   /** @param {{name: string, type: string}} set */
@@ -95,7 +105,15 @@ export class Draft {
 
   /** @param {Edit[]} edits */
   replace(edits) {
-    sessionStorage.setItem(this.storageKey, JSON.stringify(edits));
+    try {
+      sessionStorage.setItem(this.storageKey, JSON.stringify(edits, (key, value) => (UNSTORED.has(key) ? undefined : value)));
+      oversized.delete(this.storageKey);
+    } catch (error) {
+      if (!(error instanceof DOMException && error.name === 'QuotaExceededError')) throw error;
+      if (!oversized.has(this.storageKey)) toast('This draft is too large to outlast a reload of the tab. Apply it first.', 'bad');
+      oversized.set(this.storageKey, edits);
+      sessionStorage.setItem(this.storageKey, OVERSIZED);
+    }
     this.edits = edits;
     this.changed();
   }
