@@ -230,6 +230,24 @@ export function zoneTests() {
     });
   });
 
+  test('an incomplete check says so on the zone’s page, in a review and before a deletion', async () => {
+    const warning = { code: 'check_incomplete', name: 'bound.example.', type: 'SOA', record: null, harm: 'the check met a bound', correction: 'repeat it' };
+    await open(server, '/api', async (page) => {
+      await page.route('**/warnings', (route) => route.fulfill({ json: { warnings: [warning], marker: null } }));
+      await page.route('**/changesets', (route) => route.fulfill({ json: { warnings: [warning] } }));
+      await page.route('**/dependents', (route) => route.fulfill({ json: { dependents: [], total: 0, incomplete: true } }));
+      await page.goto(`${server.console}#${await server.zone('bound.example.', [['www', 'A', '192.0.2.1']])}`);
+      await shows(page, 'The check of the records is incomplete');
+      await click(page, 'Delete www A');
+      await click(page, 'Review');
+      await shows(page.getByRole('dialog'), 'The check met a bound');
+      await click(page, 'Keep editing');
+      await click(page, 'Settings', 'link');
+      await click(page, 'Delete…');
+      await shows(page.getByRole('dialog'), 'depend on this zone is incomplete');
+    });
+  });
+
   test('deleting a zone whose DS record was offered warns, and undeleting brings back its key', async () => {
     const zone = await server.shortLivedZone('back.example.');
     await server.api('PUT', `${zone}/dnssec`, { enabled: true });

@@ -9,7 +9,7 @@ import { ask, button, card, field, form, input, notice, submit, toast } from '..
 import { nameServersCard, timersCard } from './apex.js';
 import { delegationCard } from './delegation.js';
 
-/** @typedef {{dependents: {name: string, type: string, record: string}[], total: number}} Dependents */
+/** @typedef {{dependents: {name: string, type: string, record: string}[], total: number, incomplete?: boolean}} Dependents */
 
 /** @type {Record<string, string>} */
 const FIELD_NAMES = { email: 'contact email', ttl: 'default TTL', masters: 'masters', description: 'description' };
@@ -17,12 +17,14 @@ const FIELD_NAMES = { email: 'contact email', ttl: 'default TTL', masters: 'mast
 /** @param {Dependents | null} found Null if the check has failed. */
 function dependentsView(found) {
   if (!found) return h('p', { class: 'hint' }, 'The search for records that depend on this zone has failed.');
-  const { dependents, total } = found;
-  return total > 0 && notice('warn', h('div', {},
+  const { dependents, total, incomplete } = found;
+  const doubt = incomplete && notice('warn', 'The search for records that depend on this zone is incomplete. There may be some that it has not found.');
+  const listed = total > 0 && notice('warn', h('div', {},
     'These records of other zones depend on names in this zone, and will fail unless another provider serves those names:',
     h('div', { class: 'dependents', tabindex: 0, role: 'group', 'aria-label': 'Dependent records' },
       dependents.map(({ name, type, record }) => h('code', { class: 'line' }, `${readable(name)} ${type} ${record}`))),
     total > dependents.length && `And ${number(total - dependents.length)} more.`));
+  return [doubt, listed];
 }
 
 /** @param {ZonePage} page */

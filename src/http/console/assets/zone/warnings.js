@@ -13,6 +13,17 @@ const MAX_PAGES = 5;
 /** More warnings than these start folded, so that the records stay in view. */
 const MAX_UNFOLDED = 3;
 
+/**
+ * Sums warnings up. One that says that the check is incomplete is no mistake in the records.
+ * @param {Warning[]} warnings
+ */
+function summaryOf(warnings) {
+  const mistakes = warnings.filter(({ code }) => code !== 'check_incomplete').length;
+  const counted = `${count(mistakes, 'probable mistake')} in the records`;
+  if (mistakes === warnings.length) return counted;
+  return mistakes > 0 ? `${counted}, and the check is incomplete` : 'The check of the records is incomplete';
+}
+
 /** @param {Warning} warning */
 const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
   h('code', { class: 'line' }, [readable(name), type, record].filter(Boolean).join(' ')),
@@ -69,7 +80,7 @@ export function zoneWarnings({ call, onChange, signal }) {
   };
   const view = (/** @type {{warnings: Warning[], marker?: string}} */ { warnings, marker }) => warnings.length > 0 &&
     h('details', { class: 'warnings', open: warnings.length <= MAX_UNFOLDED },
-      h('summary', { 'data-key': 'warnings' }, `${count(warnings.length, 'probable mistake')} in the records`),
+      h('summary', { 'data-key': 'warnings' }, summaryOf(warnings)),
       h('div', { class: 'stack tight' }, warnings.map(warningView),
         marker && h('p', { class: 'hint' }, 'Only a part of this zone was checked. For all of it, run ', h('code', {}, 'ordain zone check --hosted'))));
   const region = live(signal, load, view);
