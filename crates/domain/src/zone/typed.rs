@@ -15,6 +15,8 @@ use crate::dns::rdata::{Text, unescape};
 use crate::dns::record_type::RecordType;
 use crate::dns::zonefile::split_record;
 
+const MAX_STRING_OCTETS: usize = 255;
+
 /// Converts the international labels of a name. The instance name of a service stays UTF-8, in escapes, because
 /// DNS-SD shows it to people (RFC 6763, section 4.1.1).
 ///
@@ -82,8 +84,26 @@ pub fn fuzz_snippet(text: &str) {
 
 /// Plain text, or quoted strings of any length, as strings of at most 255 octets. `None` if quotes are malformed.
 fn strings(text: &str) -> Option<String> {
-    let plain = || Text::from_octets(text.as_bytes()).to_string();
-    quoted_strings(text).or_else(|| (!text.starts_with('"')).then(plain))
+    quoted_strings(text).or_else(|| (!text.starts_with('"')).then(|| plain_strings(text)))
+}
+
+/// Quotes plain text. Letters of all scripts stay readable, and no character is split between two strings.
+fn plain_strings(text: &str) -> String {
+    let mut quoted = String::from('"');
+    let mut string_length = 0;
+    for character in text.chars() {
+        if string_length + character.len_utf8() > MAX_STRING_OCTETS {
+            quoted.push_str("\" \"");
+            string_length = 0;
+        }
+        string_length += character.len_utf8();
+        match character {
+            '"' | '\\' => quoted.extend(['\\', character]),
+            _ if character.is_alphanumeric() || matches!(character, ' '..='~') => quoted.push(character),
+            _ => quoted.extend(character.to_string().bytes().map(|octet| format!("\\{octet:03}"))),
+        }
+    }
+    quoted + "\""
 }
 
 /// Reads quoted strings on any number of lines. A comment may follow their parentheses, as in the files of opendkim.
@@ -120,6 +140,8 @@ mod tests {
             ("TXT", "\"k=rsa; \"\n\t\"p=AB\"", "\"k=rsa; \" \"p=AB\""),
             ("TXT", "\"v=DMARC1\"; p=none", "\"v=DMARC1\"; p=none"),
             ("TXT", "(a b) ; c", "\"(a b) ; c\""),
+            ("TXT", "Grüße\tan alle", "\"Grüße\\009an alle\""),
+            ("TXT", &format!("{}é", "k".repeat(254)), &format!("\"{}\" \"é\"", "k".repeat(254))),
             ("TXT", &long, &split),
             ("TXT", &quoted, &split),
             ("CNAME", "pages.example.net", "pages.example.net."),
