@@ -16,7 +16,7 @@ on_every_wire!(
     dry_run_changes_nothing,
     managed_recordsets_are_protected,
     protected_updates_fail_as_single_calls_do,
-    deleting_an_empty_recordset_is_not_pending,
+    deleting_an_empty_recordset_is_a_change,
     quotas_apply_to_net_result,
     share_target_changes_only_own_recordsets,
     changeset_emits_notifications,
@@ -316,7 +316,7 @@ fn protected_updates_fail_as_single_calls_do(wire: &Wire) {
     });
 }
 
-fn deleting_an_empty_recordset_is_not_pending(wire: &Wire) {
+fn deleting_an_empty_recordset_is_a_change(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -324,8 +324,8 @@ fn deleting_an_empty_recordset_is_not_pending(wire: &Wire) {
         let create = json!({"op": "create", "name": "a.example.org.", "type": "A", "records": []});
         let created = apply(&member, &zone, json!({"changes": [create]})).await;
         let delete = json!({"op": "delete", "name": "a.example.org.", "type": "A"});
-        let got = apply(&member, &zone, json!({"changes": [delete]})).await.is(200);
-        assert_eq!(got.body["generation"], created.body["generation"]);
+        let got = apply(&member, &zone, json!({"changes": [delete]})).await.is(202);
+        assert_eq!(got["generation"], created["generation"].as_u64().unwrap() + 1);
         let change = &got.body["changes"][0];
         assert_eq!(change["result"], "deleted");
         assert_eq!(change["recordset"]["action"], "NONE");

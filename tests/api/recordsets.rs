@@ -13,7 +13,7 @@ use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
     create_returns_full_pending_recordset,
-    empty_recordset_is_not_published,
+    empty_recordset_is_active_at_once,
     update_changes_only_given_fields,
     deleted_recordset_is_not_found,
     recordset_is_found_only_in_its_zone,
@@ -65,7 +65,7 @@ fn create_returns_full_pending_recordset(wire: &Wire) {
     });
 }
 
-fn empty_recordset_is_not_published(wire: &Wire) {
+fn empty_recordset_is_active_at_once(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -82,8 +82,8 @@ fn empty_recordset_is_not_published(wire: &Wire) {
             let gone = rig.member().delete(&format!("/v2/zones/{zone}/recordsets/{}", got.id())).await;
             gone.is(202).has("status", "ACTIVE").has("action", "NONE");
         }
-        rig.member().get(&format!("/v2/zones/{zone}")).await.has("status", "ACTIVE");
-        assert_eq!(rig.worker().count::<PublishZone>(), nudges);
+        rig.member().get(&format!("/v2/zones/{zone}")).await.has("status", "PENDING");
+        assert!(rig.worker().count::<PublishZone>() > nudges, "each change of the history is published");
     });
 }
 

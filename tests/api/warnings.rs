@@ -50,7 +50,7 @@ fn change_set_is_judged_by_its_result(wire: &Wire) {
     });
 }
 
-fn check_of_a_write_skips_large_recordsets_that_point_to_it(wire: &Wire) {
+fn check_of_a_write_finds_large_recordsets_that_point_to_it(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let api = rig.member().in_zone(&rig.member().zone(APEX).await);
@@ -60,8 +60,8 @@ fn check_of_a_write_skips_large_recordsets_that_point_to_it(wire: &Wire) {
         let changes = [upsert(WWW, "MX", &large), upsert(APEX, "MX", &large[19..])];
         api.post("/changesets", json!({"changes": changes})).await.is(202);
         let cname = json!({"changes": [upsert(MAIL, "CNAME", &["example.net."])]});
-        assert_eq!(codes(&api.post("/changesets", cname).await), ["example.org. target_is_cname"]);
-        assert_eq!(codes(&api.get("/warnings").await).len(), 2, "the check of the whole zone skips nothing");
+        let expected = ["example.org. target_is_cname", "www.example.org. target_is_cname"];
+        assert_eq!(codes(&api.post("/changesets", cname).await), expected);
     });
 }
 
@@ -103,7 +103,7 @@ fn pages_have_every_warning_once(wire: &Wire) {
         let dangling = |n| upsert(&format!("n{n}.{APEX}"), "CNAME", &[MAIL]);
         let written =
             api.post("/changesets", json!({"changes": Vec::from_iter((0..450).map(dangling))})).await;
-        assert_eq!(codes(&written).len(), 100);
+        assert_eq!(codes(&written)[100..], ["example.org. check_incomplete"]);
         let (mut all, mut path) = (Vec::new(), Some(String::from("/warnings")));
         while let Some(next) = path {
             let page = api.get(&next).await.is(200);
@@ -186,7 +186,7 @@ fn other_zones_count_only_for_their_own_project(wire: &Wire) {
 
 on_every_wire!(
     other_zones_count_only_for_their_own_project,
-    check_of_a_write_skips_large_recordsets_that_point_to_it,
+    check_of_a_write_finds_large_recordsets_that_point_to_it,
     check_of_a_zone_counts_as_a_search,
     costly_recordsets_end_a_page_early_and_lose_no_warning,
     change_set_is_judged_by_its_result,

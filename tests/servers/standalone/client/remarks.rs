@@ -130,7 +130,7 @@ fn history_shows_descriptions_and_the_ttl_and_a_rollback_names_a_change() {
     shell.run(0, "zone create example.org --ttl 60");
     shell.run(0, "record set example.org www A 192.0.2.1");
     shell.run(0, "record set example.org www A 192.0.2.1 --description web");
-    shell.run(0, "zone update example.org --ttl 90");
+    shell.run(0, "zone set example.org --ttl 90");
     let history = shell.run(0, "zone history example.org --limit 2");
     assert!(history.contains("~ www.example.org. A description, from none to \"web\"\n"), "{history}");
     assert!(history.contains("~ the zone's TTL, from 60 to 90\n") && !history.contains("+ www"), "{history}");

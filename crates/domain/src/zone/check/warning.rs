@@ -83,20 +83,20 @@ codes! {
     PrivateType "private_type",
     IgnoredSpfTerm "ignored_spf_term",
     PrivateKey "private_key",
-    DisplacedAddress "displaced_address",
-    DisplacedData "displaced_data",
-    LostIpv4 "lost_ipv4",
-    FirstCaa "first_caa",
-    ExcludingCaa "excluding_caa",
-    ReplacedMailServers "replaced_mail_servers",
-    LostMailServers "lost_mail_servers",
-    LostDkimKey "lost_dkim_key",
-    ReplacedPolicy "replaced_policy",
-    UnenforcedDmarc "unenforced_dmarc",
-    LostSpfSenders "lost_spf_senders",
-    UncountedLookups "uncounted_lookups",
-    StaleDs "stale_ds",
     UnreachablePtr "unreachable_ptr",
+    StaleDs "stale_ds",
+    LostMailServers "lost_mail_servers",
+    ReplacedMailServers "replaced_mail_servers",
+    LostSpfSenders "lost_spf_senders",
+    UnenforcedDmarc "unenforced_dmarc",
+    ReplacedPolicy "replaced_policy",
+    UncountedLookups "uncounted_lookups",
+    LostDkimKey "lost_dkim_key",
+    ExcludingCaa "excluding_caa",
+    FirstCaa "first_caa",
+    DisplacedData "displaced_data",
+    DisplacedAddress "displaced_address",
+    LostIpv4 "lost_ipv4",
     CheckIncomplete "check_incomplete",
 }
 
@@ -167,7 +167,7 @@ impl Warning {
         Set::read(apex.clone(), RecordType::Soa, &[]).warning(
             Code::CheckIncomplete,
             harm,
-            "after the change, run `ordain zone check --hosted`",
+            "`ordain zone check --hosted` may find more",
         )
     }
 

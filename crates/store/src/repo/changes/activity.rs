@@ -256,7 +256,7 @@ async fn load(
     let (mut of_users, mut managed) = (Vec::new(), Vec::new());
     for mut row in tx.rows(sql, args![zone.id, position.generation]).await? {
         let entries = if row.bool("is_managed")? { &mut managed } else { &mut of_users };
-        entries.push(journal::set_change(row)?);
+        entries.push(journal::set_change(row)?.1);
     }
     let marker = first.int_opt("marker")?;
     let (kind, entries) = match MARKERS.iter().find(|(_, number)| Some(*number) == marker) {

@@ -232,9 +232,10 @@ async fn changes(
         change.sets = shortened(tx, zone, filter, change.generation).await?;
     }
     entries.push(" ORDER BY j.generation, j.seq");
-    for mut row in tx.rows(entries.sql, entries.args).await? {
-        if let Some(change) = found.get_mut(&row.generation("generation")?) {
-            change.sets.push(journal::set_change(row)?);
+    for row in tx.rows(entries.sql, entries.args).await? {
+        let (generation, set) = journal::set_change(row)?;
+        if let Some(change) = found.get_mut(&generation) {
+            change.sets.push(set);
         }
     }
     for change in found.values_mut().filter(|change| !change.is_shortened) {
@@ -258,7 +259,7 @@ async fn shortened(
     query.and_equal("j.zone_id", zone).and_equal("j.generation", generation);
     and_sets(&mut query, tx.dialect(), filter);
     query.push(" ORDER BY j.seq LIMIT ").bind(journal::SHORTENED_ENTRIES);
-    tx.rows(query.sql, query.args).await?.into_iter().map(journal::set_change).collect()
+    tx.rows(query.sql, query.args).await?.into_iter().map(|row| Ok(journal::set_change(row)?.1)).collect()
 }
 
 /// True if only the serial of an SOA record changed. The change reports the serial separately.

@@ -330,9 +330,9 @@ pub(in crate::repo) fn entry(mut row: Row) -> Result<JournalEntry, StoreError> {
 }
 
 /// Reads the columns [`WHOLE`].
-pub(super) fn set_change(row: Row) -> Result<SetChange, StoreError> {
+pub(super) fn set_change(row: Row) -> Result<(Generation, SetChange), StoreError> {
     let (entry, unserved, former) = parts(row)?;
-    Ok(SetChange::of(entry, unserved, former.and_then(|set| set.description)))
+    Ok((entry.generation, SetChange::of(entry, unserved, former.and_then(|set| set.description))))
 }
 
 /// Reads the column `unserved`.
