@@ -42,12 +42,13 @@ fn by_every_route(
 ) -> Vec<(&'static str, String)> {
     let id = shell.json(&format!("zone show {apex}"))["id"].as_str().unwrap().to_owned();
     let api = shell.server.api().with_token(shell.token.trim()).in_zone(&id);
-    let start = shell.json(&format!("zone history {apex} --limit 1"))[0]["generation"].as_u64().unwrap_or(1);
+    let start = api.read("/changes?sort_dir=desc")["changes"][0]["generation"].as_u64().unwrap_or(1);
     let name = format!("{label}.{apex}").replace("@.", "");
     let line = |[label, kind, data]: [&str; 3]| format!("{label} {kind} {data}\n");
     let snippet = String::from_iter(records.iter().map(|data| line([label, kind, data])));
     let others = RECORDS.into_iter().filter(|record| apex == ZONE && record[..2] != [label, kind]);
-    let file = format!("$ORIGIN {apex}\n$TTL 3600\n{}{snippet}", String::from_iter(others.map(line)));
+    let soa = "@ SOA ns.example. hostmaster.example.org. 1 3600 600 86400 3600";
+    let file = format!("$ORIGIN {apex}\n$TTL 3600\n{soa}\n{}{snippet}", String::from_iter(others.map(line)));
     std::fs::write(shell.folder.path().join("snippet"), snippet).unwrap();
     std::fs::write(shell.folder.path().join("file"), file).unwrap();
 
