@@ -37,7 +37,10 @@ fn edits_of_over_1000_recordsets_are_atomic() {
             );
             api.upload("POST", "/changesets", "application/json", body).await
         };
-        send(items(1400), "").await.is(413);
+        send(items(1301), "").await.refused(413, "over_quota");
+        // The quota is checked before the items are, so that no project holds the database for more than its quota.
+        let missing = (0..1400).map(|at| delete(&format!("h{at}.example.org."), "A"));
+        send(missing.collect(), "").await.refused(413, "over_quota");
         send([items(SETS), vec![delete("none.example.org.", "A")]].concat(), "").await.is(404);
         send([items(SETS), vec![json!({"op": "other"})]].concat(), "").await.is(400);
         send(items(SETS), r#""unknown": 1,"#).await.is(400);

@@ -11,12 +11,16 @@ use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
 use crate::dns::ttl::Ttl;
 use crate::ids::RecordsetId;
+use crate::tenancy::quota::Resource;
 
 /// A write with more items than this, or a dynamic update with more records, is large: it shares no transaction, and
 /// waits for the other large ones of its project.
 pub const MAX_SMALL_ITEMS: usize = 50;
 /// The most items of any change set or rollback, so that it and its reply fit into a message.
 pub const MAX_ITEMS: usize = 100_000;
+/// A change set with more items or records than these is [huge](is_huge).
+const MAX_UNCHECKED_ITEMS: usize = 1000;
+const MAX_UNCHECKED_RECORDS: usize = 300_000;
 /// The items whose errors a refusal lists.
 pub const MAX_REFUSED_ITEMS: usize = 10_000;
 /// The results after the one whose records reach this size have no records, so that a reply fits into a message.
@@ -31,6 +35,30 @@ pub fn fitting(sizes: impl Iterator<Item = usize>, budget: usize) -> usize {
         before < budget
     };
     sizes.take_while(has_room).count()
+}
+
+/// Whether a change set takes so long to validate that its [`least_usage`] is checked before its zone is locked.
+pub fn is_huge(items: &[Item]) -> bool {
+    items.len() > MAX_UNCHECKED_ITEMS || record_count(items) > MAX_UNCHECKED_RECORDS
+}
+
+/// What `zone` would at least hold after `items`, for each resource that would surely grow.
+pub fn least_usage(zone: &Zone, items: &[Item]) -> Vec<(Resource, u64)> {
+    // Each item creates a recordset, or changes one that exists.
+    let recordsets = (items.len() as u64).saturating_sub(zone.recordset_count);
+    let usage = [
+        (Resource::ZoneRecordsets, recordsets, zone.recordset_count),
+        (Resource::ZoneRecords, record_count(items) as u64, zone.record_count),
+    ];
+    usage
+        .into_iter()
+        .filter(|(_, after, before)| after > before)
+        .map(|(resource, after, _)| (resource, after))
+        .collect()
+}
+
+fn record_count(items: &[Item]) -> usize {
+    items.iter().map(|item| item.records.len()).sum()
 }
 
 /// The operation of a change set item.
