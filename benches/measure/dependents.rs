@@ -1,6 +1,4 @@
 //! The cost of a write, with the check of what depends on it, in a project of 100 and in one of 100 000 zones.
-//!
-//! Single calls and change sets are timed apart, because only the latter check a host's new address.
 
 use std::time::Duration;
 
