@@ -223,7 +223,7 @@ export function reviewPlans(given) {
     apply.textContent = `Apply to ${count(planned, 'zone')}`;
     apply.hidden = apply.disabled = planned === 0;
     again.hidden = having('Failed').length + having('Unconfirmed').length === 0;
-    leave.textContent = having('Applied').length + having('Unconfirmed').length > 0 ? 'Done' : 'Cancel';
+    leave.textContent = having('Applied').length > 0 ? 'Done' : 'Cancel';
     leave.focus({ preventScroll: true });
   };
   const planAll = () => {
