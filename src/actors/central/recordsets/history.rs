@@ -6,7 +6,8 @@ use ordain_domain::page::Page;
 use ordain_domain::zone::changeset::{self, Applied, Reverted};
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::history::{HistoryItem, RollbackPoint, Since};
-use ordain_store::repo::{history, quotas, versions};
+use ordain_store::repo::admin::quotas;
+use ordain_store::repo::{history, versions};
 
 use super::prepared::Prepared;
 use super::rules::Source;

@@ -53,7 +53,7 @@ fn reverse_zone(network: IpNet) -> Result<String, String> {
     let length = network.prefix_len();
     let label_bits = if address.is_ipv4() { 8 } else { 4 };
     match address {
-        _ if length % label_bits == 0 => Ok(reverse_name(address, usize::from(length / label_bits))),
+        _ if length.is_multiple_of(label_bits) => Ok(reverse_name(address, usize::from(length / label_bits))),
         IpAddr::V4(first) if length > 24 => {
             let [.., last] = first.octets();
             Ok(format!("{last}/{length}.{}", reverse_name(address, 3)))

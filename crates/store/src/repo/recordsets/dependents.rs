@@ -60,7 +60,7 @@ pub async fn search(
 ) -> Result<Candidates, StoreError> {
     let mut queries = Vec::new();
     let dialect = tx.dialect();
-    let naming = |targets| naming(dialect, targets, zone, &reach.kinds, crosses_zones);
+    let naming = |targets: Query| naming(dialect, &targets, zone, &reach.kinds, crosses_zones);
     if !reach.kinds.is_empty() {
         for names in Vec::from_iter(&reach.names).chunks(BATCH_SIZE) {
             let mut targets = Query::new("target IN ");
@@ -120,9 +120,15 @@ fn in_zone(zone: ZoneId) -> Query {
 }
 
 /// The recordsets of the types `kinds` that have one of the `targets`.
-fn naming(dialect: Dialect, targets: Query, zone: &Zone, kinds: &[RecordType], crosses_zones: bool) -> Query {
+fn naming(
+    dialect: Dialect,
+    targets: &Query,
+    zone: &Zone,
+    kinds: &[RecordType],
+    crosses_zones: bool,
+) -> Query {
     let mut query = Query::new(&select());
-    query.push("(SELECT zone_id, recordset_id FROM record_targets WHERE ").append(&targets);
+    query.push("(SELECT zone_id, recordset_id FROM record_targets WHERE ").append(targets);
     if !crosses_zones {
         query.and_equal("zone_id", zone.id);
     }

@@ -102,7 +102,7 @@ struct Context<'a> {
     last_owner: Option<Name>,
     /// That name as it was written, unless `$ORIGIN` has changed since.
     last_written_owner: Option<String>,
-    /// A faulty line came after that name, and its own name cannot be told.
+    /// A faulty line came after that name, and its own name is unclear.
     is_owner_unknown: bool,
     /// The indentation of the last line that had a name after it.
     indentation: String,
