@@ -217,6 +217,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
         (None, "merge _domainkey NS ns.example.com.", &[("mail._domainkey.ZONE. TXT", "below_delegation")]),
         (None, "merge @ A 203.0.113.1", &[("ZONE. TXT", "moves_mail")]),
         (None, "@ A 203.0.113.1 | 203.0.113.2", &[("ZONE. TXT", "moves_mail")]),
+        (None, "@ MX", &[("ZONE. MX", "lost_mail_servers")]),
         (None, "merge app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (None, "app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (MTA_STS, "merge @ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),

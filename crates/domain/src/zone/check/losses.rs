@@ -10,6 +10,10 @@ use crate::dns::name::Name;
 use crate::dns::rdata::RData;
 use crate::dns::record_type::RecordType;
 
+/// Providers give their only mail server at most this preference. A higher one is that of a backup server or of a proof
+/// of ownership, which are meant to be added.
+const MAX_PRIMARY_PREFERENCE: u16 = 10;
+
 /// A code, the harm and the correction.
 type Loss = (Code, String, &'static str);
 
@@ -92,12 +96,15 @@ impl Sides<'_> {
             return None;
         }
         let lost = format!("incoming mail no longer reaches {}", listed(&old));
-        let advice = "give the present records too, or merge with --keep-mx";
-        if !self.new.is_empty() && new.iter().all(|host| host.key().ends_with(".invalid.")) {
-            return Some((Code::LostMailServers, format!("{lost}, and incoming mail stops"), advice));
+        let advice = "to keep them, give the present records too, or merge with --keep-mx";
+        if new.iter().all(|host| host.key().ends_with(".invalid.")) {
+            return Some((
+                Code::LostMailServers,
+                format!("{lost}, and incoming mail stops"),
+                "if the name needs mail, keep them",
+            ));
         }
-        // A backup server, or a proof of ownership, ranks below the present servers, and is meant to be added.
-        let last_rank = self.old.iter().filter_map(preference).max();
+        let last_rank = self.old.iter().filter_map(preference).chain([MAX_PRIMARY_PREFERENCE]).max();
         Some(match self.new {
             [only] if preference(only) > last_rank => (Code::LostMailServers, lost, advice),
             _ => (Code::ReplacedMailServers, lost, "check that the mailboxes have moved"),

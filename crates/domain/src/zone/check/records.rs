@@ -24,6 +24,8 @@ pub(super) const MIN_INFRASTRUCTURE_TTL: u32 = 30;
 
 /// The hexadecimal digits of an IPv6 address, each of which is a label of its reverse name.
 const IPV6_DIGITS: usize = 32;
+/// The labels of the reverse zone of a /24 network.
+const IPV4_ZONE_LABELS: usize = 5;
 /// The starts of the SHA-256 and the SHA-512 digest of no input.
 const EMPTY_DIGESTS: [&str; 2] = [" e3b0c44298fc1c149afbf4c8996fb924", " cf83e1357eefb8bdf1542850d66d8007"];
 
@@ -31,7 +33,7 @@ const EMPTY_DIGESTS: [&str; 2] = [" e3b0c44298fc1c149afbf4c8996fb924", " cf83e13
 type Flaw = (Code, String, String);
 
 pub(super) fn check(site: &Site, set: &Set, found: &mut Vec<Warning>) {
-    let name = owner(site, &set.name).or_else(|| unreachable_ptr(set));
+    let name = owner(site, &set.name).or_else(|| unreachable_ptr(site, set));
     let whole = [name, low_ttl(site, set), mixed_records(set), name_server(site, set)];
     found.extend(
         whole.into_iter().flatten().map(|(code, harm, correction)| set.warning(code, harm, correction)),
@@ -98,17 +100,23 @@ fn owner(site: &Site, name: &Name) -> Option<Flaw> {
         .then(|| (Code::AddressAsName, harm.to_owned(), "use the reverse name of the address".to_owned()))
 }
 
-fn unreachable_ptr(set: &Set) -> Option<Flaw> {
-    let key = set.name.key();
-    let digits = key.strip_suffix(".ip6.arpa.").filter(|_| set.kind == RecordType::Ptr)?;
-    // A wildcard answers for many addresses, and a label with an underscore starts a name of DNS-SD.
-    if set.name.is_wildcard() || digits.contains('_') {
-        return None;
-    }
-    let is_digit = |label: &str| matches!(label.as_bytes(), [digit] if digit.is_ascii_hexdigit());
-    let harm = format!("the name does not have {IPV6_DIGITS} single digits, so no reverse lookup finds it");
-    (digits.split('.').count() != IPV6_DIGITS || !digits.split('.').all(is_digit))
-        .then(|| (Code::UnreachablePtr, harm, "use the reverse name of the address".to_owned()))
+fn unreachable_ptr(site: &Site, set: &Set) -> Option<Flaw> {
+    // A wildcard answers for many addresses.
+    let key = (set.kind == RecordType::Ptr && !set.name.is_wildcard()).then(|| set.name.key())?;
+    let wanted = if let Some(digits) = key.strip_suffix(".ip6.arpa.") {
+        let is_digit = |label: &str| matches!(label.as_bytes(), [digit] if digit.is_ascii_hexdigit());
+        let is_whole = digits.split('.').count() == IPV6_DIGITS && digits.split('.').all(is_digit);
+        // A label with an underscore starts a name of DNS-SD.
+        (!is_whole && !digits.contains('_')).then(|| format!("{IPV6_DIGITS} single digits"))
+    } else {
+        let numbers = key.strip_suffix(".in-addr.arpa.")?;
+        // CNAME records lead into the zones of RFC 2317, whose names are longer or have other characters.
+        let is_plain = site.apex.label_count() <= IPV4_ZONE_LABELS
+            && numbers.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+        (is_plain && numbers.parse::<Ipv4Addr>().is_err()).then(|| String::from("four numbers from 0 to 255"))
+    };
+    let harm = format!("the name does not have {}, so no reverse lookup finds it", wanted?);
+    Some((Code::UnreachablePtr, harm, "use the reverse name of the address".to_owned()))
 }
 
 /// A pipeline whose first command fails still prints a digest.

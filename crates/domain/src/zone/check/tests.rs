@@ -118,6 +118,12 @@ fn each_mistake_gets_its_code() {
         assert_eq!(codes("example.org.", lines), expected, "{lines}");
     }
     let reverse = "2.0.192.in-addr.arpa.";
+    for label in ["2.30", "256", "025"] {
+        assert_eq!(codes(reverse, &format!("{label} PTR a.example.")), "unreachable_ptr");
+    }
+    assert_eq!(codes("0.2.0.192.in-addr.arpa.", "7 PTR a.example."), "");
+    let empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    assert_eq!(codes("example.org.", &format!("_443._tcp TLSA 3 1 1 {empty}")), "unusable_data");
     assert_eq!(
         codes(reverse, "7 PTR host.example.org | 192.0.2.8/32 PTR a.example."),
         "missing_final_dot address_as_name"
