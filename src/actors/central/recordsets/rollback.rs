@@ -137,6 +137,11 @@ impl CentralService {
 
 fn out_of_reach(zone: &Zone, point: RollbackPoint) -> Fault {
     match point {
+        RollbackPoint::Serial(serial) if u64::from(serial.number()) <= zone.progress.generation.number() => {
+            refusals::serial_out_of_reach(serial).with_message(format!(
+                "The journal has no serial {serial}; for a change's number, use change or --change"
+            ))
+        }
         RollbackPoint::Serial(serial) => refusals::serial_out_of_reach(serial),
         RollbackPoint::Change(change) => refusals::change_out_of_reach(zone, change),
     }

@@ -21,7 +21,7 @@ const RECORDS: [[&str; 3]; 12] = [
     ["app", "A", "192.0.2.3"],
     ["app", "HTTPS", "1 . ipv4hint=192.0.2.3"],
     ["shop", "A", "192.0.2.4"],
-    ["shop", "MX", "10 shop.example.org."],
+    ["shop", "MX", "0 shop.example.org."],
     ["www", "A", "192.0.2.5"],
     ["lab", "NS", "ns.example.net."],
     ["lab", "DS", "1 13 1 0123456789abcdef0123456789abcdef01234567"],
@@ -97,6 +97,7 @@ fn edit_gets_the_same_codes_by_every_route() {
         (&short, "PTR", &["a.example.org."], "unreachable_ptr"),
         // Correct edits, whose codes are those of notes.
         ("@", "MX", &["1 mx.example.net."], "replaced_mail_servers"),
+        ("shop", "MX", &["10 mx.example.net."], "replaced_mail_servers"),
         ("@", "MX", &["10 mail.example.org.", "50 backup.example.net."], ""),
         ("@", "CAA", &[r#"0 issue "letsencrypt.org""#], "first_caa"),
         ("_dmarc", "TXT", &[r#""v=DMARC1; p=reject""#], "replaced_policy"),
@@ -139,5 +140,9 @@ fn history_shows_descriptions_and_the_ttl_and_a_rollback_names_a_change() {
     shell.expect(0, "zone rollback example.org --change 4", "~ the zone's TTL, from 60 to 90");
     shell.expect(0, "zone rollback example.org --change 2", "updated");
     assert_eq!(shell.json("record list example.org --type A")[0]["description"], Value::Null);
+    shell.run(0, "record set example.org site CNAME Pages.Example.net.");
+    shell.run(0, "record set example.org site CNAME pages.example.net.");
+    shell.expect(0, "zone undo example.org --yes", "+ site.example.org. 60 CNAME Pages.Example.net.");
+    shell.expect(1, "zone rollback example.org 2", "--change");
     shell.expect(1, "zone rollback example.org --change 99", "has no change 99");
 }

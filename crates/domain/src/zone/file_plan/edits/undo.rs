@@ -137,7 +137,13 @@ fn is_as_before(set: Option<&Recordset>, changed: &SetChange) -> bool {
     // The recordset that the change created is still there, even if it has lost its records since.
     let is_left_over = changed.before.is_none() && set.is_some_and(|set| set.records.is_empty());
     let described = set.zip(changed.description.as_ref()).filter(|_| changed.before.is_some());
+    // The change may have altered only the spelling or the order of the records.
+    let is_spelt_as_left = set.zip(changed.after.as_ref()).is_some_and(|(set, after)| {
+        set.records == after.records
+            && changed.before.as_ref().is_some_and(|before| before.records != after.records)
+    });
     !is_left_over
+        && !is_spelt_as_left
         && is_in_state(set, changed, changed.before.as_ref())
         && described.is_none_or(|(set, text)| set.description == text.old)
 }
