@@ -6,7 +6,7 @@ import { addRecord, click, complete, dropFile, enter, open, refuses, shows } fro
 import { zoneFile } from '../support/examples.js';
 import { Server } from '../support/server.js';
 
-const isChange = (request) => !request.postDataJSON().dry_run;
+const isChange = (request) => request.method() !== 'GET' && !request.postData()?.includes('"dry_run":true');
 
 /** Cuts the connection of the next change, after or before the server has received it. */
 function cutNextChange(page, { isReceived, path = /\/changesets/ }) {
@@ -88,6 +88,50 @@ export function lostResponseTests() {
       await replace('192.0.2.51', '192.0.2.52', '1 zone unconfirmed');
       await click(page, 'Plan again');
       await shows(page, '1 zone unchanged');
+    });
+  });
+
+  test('a check that fails says so, and is repeated before the draft is applied', async () => {
+    await open(server, await server.zone('unchecked.example.'), async (page) => {
+      await addRecord(page, 'www', 'CNAME', 'missing.unchecked.example.');
+      await page.route(/\/changesets/, (route) => route.abort(), { times: 1 });
+      await click(page, 'Review');
+      await shows(page, 'The check for mistakes has failed');
+      await click(page, 'Apply 1 change');
+      await shows(page, 'does not exist');
+      assert.deepEqual(await server.dig('www.unchecked.example', 'CNAME'), []);
+      await complete(page, {}, 'Apply 1 change');
+    });
+  });
+
+  test('a new zone, its settings, its clone and an import whose responses are lost count as done', async () => {
+    await open(server, '/zones', async (page) => {
+      await click(page, 'New zone');
+      await cutNextChange(page, { isReceived: true, path: /v2\/zones$/ });
+      await complete(page, { Name: 'created.example' }, 'Create zone');
+      await addRecord(page, 'www', 'A', '192.0.2.1');
+      await click(page, 'Review');
+      await complete(page, {}, 'Apply 1 change');
+      await click(page, 'Settings', 'link');
+      await enter(page, { 'Default TTL in seconds': '1200' });
+      await cutNextChange(page, { isReceived: true, path: /v2\/zones\/[\da-f-]+$/ });
+      await click(page, 'Save');
+      await shows(page, 'Saved');
+    });
+    await open(server, '/zones', async (page) => {
+      await click(page, 'Select created.example.', 'checkbox');
+      await click(page, 'Clone');
+      await enter(page, { 'Name of the new zone': 'cloned.example' });
+      await click(page, 'Review');
+      await cutNextChange(page, { isReceived: true, path: /v2\/zones$/ });
+      await click(page, 'Apply to 1 zone');
+      await server.resolves('www.cloned.example', 'A', '192.0.2.1');
+    });
+    await open(server, '/zones', async (page) => {
+      await shows(page, 'created.example.');
+      await cutNextChange(page, { isReceived: true, path: /tasks\/imports/ });
+      await dropFile(page, 'imported.zone', zoneFile('imported.example.', 'www A 192.0.2.1'));
+      await shows(page, 'already has the records of imported.zone');
     });
   });
 

@@ -1,6 +1,6 @@
 // The REST client.
 
-/** @import {Task, Violation} from '../../types.js' */
+/** @import {Task, Violation, Zone} from '../../types.js' */
 import { credential } from './credential.js';
 import { inConsoleTerms } from './format.js';
 
@@ -15,6 +15,8 @@ import { inConsoleTerms } from './format.js';
 
 const MAX_RETRIES = 2;
 const MAX_RETRY_SECONDS = 5;
+/** The pauses before each search for a write without a response, which the server may still be making. */
+export const LOOKUP_DELAYS_MILLISECONDS = [0, 1000, 2000];
 const NO_PERMISSION = 'You do not have permission to do this.';
 
 /** @type {Record<number, string>} */
@@ -131,7 +133,8 @@ export async function request(method, path, { query = {}, body, allProjects, sig
   const payload = body instanceof Blob ? body : JSON.stringify(body);
   const disconnected = () => {
     signal?.throwIfAborted();
-    throw new ApiError(0, {});
+    const isWrite = method !== 'GET' && path.startsWith('v2/') && !/\/plans?$/.test(path) && !(body && 'dry_run' in body && body.dry_run);
+    throw new ApiError(0, isWrite ? { message: `${STATUS_TEXT[0]} The request may have arrived.` } : {});
   };
   for (let retries = 0; ; retries += 1) {
     const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store', redirect: 'manual' }).catch(disconnected);
@@ -151,6 +154,43 @@ export async function request(method, path, { query = {}, body, allProjects, sig
     if (isBadToken && token === credential().token) dispatchEvent(new Event('unauthorized'));
     throw error;
   }
+}
+
+/**
+ * Makes a write. If its response is lost, `lookUp` shows whether it has happened.
+ * @template T
+ * @param {() => Promise<T>} write
+ * @param {() => Promise<T | false | undefined>} lookUp Returns what stands for the response, if the write has happened.
+ * @returns {Promise<T>}
+ */
+export async function writeOrLookUp(write, lookUp) {
+  try {
+    return await write();
+  } catch (error) {
+    for (const delay of mayHaveSucceeded(error) ? LOOKUP_DELAYS_MILLISECONDS : []) {
+      await sleep(delay);
+      const found = await lookUp().catch(() => undefined);
+      if (found) return found;
+    }
+    throw error;
+  }
+}
+
+/**
+ * The caller's zone of this name, if there is one.
+ * @param {string} name
+ * @returns {Promise<Zone | undefined>}
+ */
+export const findZone = async (name) => (await request('GET', 'v2/zones', { query: { name } })).zones[0];
+
+/**
+ * Creates a zone.
+ * @param {{name: string}} body
+ * @returns {Promise<Zone>}
+ */
+export async function createZone(body) {
+  const isNew = !(await findZone(body.name));
+  return writeOrLookUp(() => request('POST', 'v2/zones', { body }), async () => isNew && findZone(body.name));
 }
 
 /**

@@ -1,12 +1,10 @@
 // The ids of edits, the request that applies a change set, and the requests for lists of changes.
 
 /** @import {Remarks, UserChange, Violation} from '../../types.js' */
-import { ApiError, mayHaveSucceeded, request, sleep } from './api.js';
+import { ApiError, LOOKUP_DELAYS_MILLISECONDS, mayHaveSucceeded, request, sleep } from './api.js';
 
 /** How many further pages of 100 changes are read to complete the edits of one page. */
 const MAX_EXTRA_PAGES = 20;
-/** The pauses before each search for a change set without a response, which the server may still be applying. */
-const LOOKUP_DELAYS_MILLISECONDS = [0, 1000, 2000];
 const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
 
 /** Twelve random digits, and three that count the undos since the original edit. */

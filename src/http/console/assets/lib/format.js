@@ -172,6 +172,8 @@ const CONTROLS = [
   [/add \?name=\S+ to the request; on the command line, use --name or/g, 'fill in “Zone name”, or use'],
   [', or use `ordain zone import`', ''],
   ['take the zone from the running server with `ordain zone import --from ADDRESS ZONE`, or ', ''],
+  ['merge with --keep-mx', 'paste with “Keep the present MX records” ticked'],
+  ['`ordain zone check --hosted` may', 'the zone’s page may'],
   ['see next_step', 'see “Next” on the DNSSEC tab'],
   [/^Duplicate Zone(?=$|:)/g, 'A zone of this name exists already'],
   [/^Duplicate RecordSet$/g, 'This name has records of this type already'],

@@ -8,7 +8,7 @@ import { applyChangeset, isConflict, newEditId } from '../lib/edits.js';
 import { count, inConsoleTerms, number } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { button, dialog, failure, field, form, input, notice, submit } from '../lib/ui.js';
-import { remarksView } from '../zone/warnings.js';
+import { changeCheck } from '../zone/warnings.js';
 
 /** @param {Plan} plan */
 export function summary({ summary: amounts }) {
@@ -42,18 +42,18 @@ export function openPlan(file, first, { allProjects, caution }, applied) {
   const [result, apply] = [h('div', { class: 'stack' }), submit('')];
   const options = () => ({ zone_id: first.zone_id ?? '', ignore: ignore.value.trim(), delete: keep.checked ? 'false' : '' });
   let [plan, planned] = [first, JSON.stringify(options())];
-  // Only a change set knows the records outside the file that depend on it. Applying the plan shows its errors.
-  const check = async (/** @type {HTMLElement} */ place) => {
+  // Only a change set knows the records outside the file that depend on it.
+  const check = changeCheck(async () => {
     const { zone_id: zone, changeset, warnings: shown } = plan;
-    if (!changeset) return;
+    if (!changeset) return {};
     /** @type {Remarks} */
-    const found = await request('POST', `v2/zones/${zone}/changesets`, { body: { ...changeset, dry_run: true }, allProjects }).catch(() => ({}));
+    const found = await request('POST', `v2/zones/${zone}/changesets`, { body: { ...changeset, dry_run: true }, allProjects });
     const isNew = (/** @type {Warning} */ { name, type, code }) =>
       !shown.some(({ message }) => message.startsWith(`${name} ${type}`) && message.endsWith(`[${code}]`));
-    fill(place, remarksView({ warnings: found.warnings?.filter(isNew) ?? [], notes: found.notes ?? [] }));
-  };
+    return { warnings: found.warnings?.filter(isNew) ?? [], notes: found.notes ?? [] };
+  });
   const draw = () => {
-    const checked = h('div', { class: 'stack tight' });
+    fill(check.element);
     const { summary: amounts, errors, warnings, differences, changeset } = plan;
     const remark = (/** @type {Plan['errors'][number]} */ { line, message }) => inConsoleTerms(line ? `Line ${line}: ${message}` : message);
     fill(result,
@@ -63,8 +63,8 @@ export function openPlan(file, first, { allProjects, caution }, applied) {
         h('label', { class: 'check' }, h('input', { type: 'checkbox', required: true }), `Delete ${count(amounts.delete, 'recordset')}`))),
       diffs(differences),
       warnings.length > 0 && notice('warn', warnings.map(remark).join('\n')),
-      checked);
-    check(checked);
+      check.element);
+    check.run();
     apply.textContent = `Apply ${count(changeset?.changes.length ?? 0, 'change')}`;
     apply.disabled = !changeset;
   };
@@ -86,6 +86,7 @@ export function openPlan(file, first, { allProjects, caution }, applied) {
     result,
   ], [button('Cancel', close), apply], async () => {
     if (planned !== JSON.stringify(options())) throw new Error('Nothing was applied, because the options have changed. Check the plan, and apply it again.');
+    if (!(await check.mayApply())) return;
     const sent = plan;
     try {
       await applyChangeset(sent.zone_id ?? '', sent.changeset ?? {}, { editId, allProjects });

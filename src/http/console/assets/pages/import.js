@@ -1,7 +1,7 @@
 // Imports zone files or applies them to their zones, and shows their errors and warnings at their lines.
 
 /** @import {Finding, Findings, Page, Plan, Zone} from '../../types.js' */
-import { HOW_TO_FORCE, finished, request } from '../lib/api.js';
+import { HOW_TO_FORCE, findZone, finished, request, writeOrLookUp } from '../lib/api.js';
 import { completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { count, inConsoleTerms } from '../lib/format.js';
@@ -162,7 +162,14 @@ async function take(file, element, options) {
     } else {
       fill(element, notice('busy', `Importing ${file.name}…`));
       const importQuery = { name: plan.zone_name ?? '', force: options.force ? 'true' : '' };
-      const { id } = await request('POST', 'v2/zones/tasks/imports', { query: importQuery, body: file });
+      const { id } = await writeOrLookUp(
+        () => request('POST', 'v2/zones/tasks/imports', { query: importQuery, body: file }),
+        async () => (await findZone(importQuery.name)) && { id: null });
+      // The response is lost, but the zone exists, so a new plan shows whether it has the file's records.
+      if (id === null) {
+        await take(file, element, options);
+        return;
+      }
       const task = await finished(`v2/zones/tasks/imports/${id}`, {});
       if (task.status === 'ERROR' && task.message?.includes(HOW_TO_FORCE)) {
         fill(element, refusedForDs(task.message, () => take(file, element, { ...options, force: true })));

@@ -2,7 +2,7 @@
 
 /** @import {Plan, Warning} from '../../types.js' */
 import { alike, effects } from '../lib/alike.js';
-import { ApiError, request, sleep } from '../lib/api.js';
+import { ApiError, createZone, request, sleep } from '../lib/api.js';
 import { diffs } from '../lib/diff.js';
 import { fill, h } from '../lib/dom.js';
 import { UnconfirmedError, applyChangeset, isConflict, newEditId } from '../lib/edits.js';
@@ -19,7 +19,7 @@ import { notesView, warningText } from '../zone/warnings.js';
  * @property {object} edit The body of each request for a plan.
  * @property {string} [editId] Joins the change sets in the history. By default it is a new one.
  * @property {boolean} allProjects
- * @property {object} [newZone] The body that creates the zone of a plan that has none.
+ * @property {{name: string} & Record<string, unknown>} [newZone] The body that creates the zone of a plan that has none.
  * @property {() => unknown} applied Called once the change sets have been sent.
  *
  * @typedef {object} Outcome
@@ -105,7 +105,7 @@ async function planZone(review, outcome, retries = 0) {
 async function applyZone(review, outcome) {
   const { plan } = outcome;
   const isNew = plan?.zone_id === null;
-  if (isNew) plan.zone_id = (await request('POST', 'v2/zones', { body: review.newZone })).id;
+  if (isNew && review.newZone) plan.zone_id = (await createZone(review.newZone)).id;
   await send(review, outcome, false).catch((error) => {
     throw isNew && !(error instanceof UnconfirmedError) ? new Error(`The zone was created, but its records were not copied.\n${explained(error, plan)}`) : error;
   });

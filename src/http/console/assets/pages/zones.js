@@ -2,7 +2,7 @@
 
 /** @import {Page, Session, Zone} from '../../types.js' */
 /** @import {Child} from '../lib/dom.js' */
-import { request } from '../lib/api.js';
+import { createZone } from '../lib/api.js';
 import { completeZone } from '../lib/complete.js';
 import { fill, h, icon } from '../lib/dom.js';
 import { pattern, time, words } from '../lib/format.js';
@@ -24,7 +24,7 @@ import { tickedZones } from './ticked.js';
 const NETWORK_HINT = 'Or a network, such as 192.0.2.0/24, for its reverse zone.';
 
 /** @param {Record<string, string>} [saved] What was typed before the session ended. */
-function createZone(saved) {
+function askForZone(saved) {
   const name = input({ required: true, autofocus: true, placeholder: 'example.org' });
   const type = select([['PRIMARY', 'Primary: edit its records here'], ['SECONDARY', 'Secondary: copy it from other servers']], '');
   const [email, masters] = [input({ type: 'email' }), input({ placeholder: '192.0.2.1, 192.0.2.2:5353' })];
@@ -51,7 +51,7 @@ function createZone(saved) {
     const zone = await completeZone(name.value);
     const own = type.value === 'PRIMARY' ? { email: email.value || zone.email } : { masters: words(masters.value) };
     const body = { name: zone.name, type: type.value, description: description.value || null, ...own };
-    location.hash = `#/zones/${(await request('POST', 'v2/zones', { body })).id}`;
+    location.hash = `#/zones/${(await createZone(body)).id}`;
   });
   keepOnExpiry(opened, () => valuesOf({ name, type, email, masters, description }));
 }
@@ -110,7 +110,7 @@ export function zonesPage({ session, query, signal }) {
     if (!text) {
       if (!mayCreateZone(session)) return empty('No zones', `Your token sees none in the project ${session.project_id}.`);
       return empty('No zones yet', 'Create a zone, or drop zone files on this page to import them.',
-        button('Create your first zone', createZone, { class: 'primary' }));
+        button('Create your first zone', askForZone, { class: 'primary' }));
     }
     return empty('No zone matches', `No zone’s name ${text.includes('*') ? 'matches' : 'contains'} “${text}”.`);
   };
@@ -151,12 +151,12 @@ export function zonesPage({ session, query, signal }) {
   });
   const records = foundRecords(session, signal, () => ({ text: search.text(), allProjects: all.checked }));
   if (permissions.create_zone_import) acceptDrops(signal, importFiles);
-  if (mayCreateZone(session)) resume(createZone);
+  if (mayCreateZone(session)) resume(askForZone);
   return [
     h('div', { class: 'heading' },
       h('h1', {}, 'Zones'),
       permissions.create_zone_import && h('a', { class: 'button', href: '#/import' }, icon('upload'), 'Import'),
-      mayCreateZone(session) && button([icon('plus'), 'New zone'], createZone, { class: 'primary', 'aria-keyshortcuts': 'n' })),
+      mayCreateZone(session) && button([icon('plus'), 'New zone'], askForZone, { class: 'primary', 'aria-keyshortcuts': 'n' })),
     h('div', { class: 'toolbar' }, search.element, session.is_admin && h('label', { class: 'check' }, all, 'All projects'),
       permissions.undelete_zone && h('a', { href: '#/deleted' }, 'Deleted zones'),
       permissions.get_quotas && h('a', { href: '#/quotas' }, 'Quotas')),

@@ -2,6 +2,7 @@
 
 /** @import {NsRecords, Soa, Timer, ZonePage} from '../../types.js' */
 /** @import {UnsavedFields} from '../lib/resume.js' */
+import { writeOrLookUp } from '../lib/api.js';
 import { completeValues } from '../lib/complete.js';
 import { h } from '../lib/dom.js';
 import { number, ttlText, words } from '../lib/format.js';
@@ -28,12 +29,14 @@ export function nameServersCard({ session, zone, call, changed, signal }, fields
       : 'You can remove them. Adding one needs an administrator.';
     return form(field('Further name servers', names, hint), submit('Save name servers', ''), async () => {
       // The whole list is replaced, so a name that was added meanwhile would be lost.
+      const wanted = await completeValues(zone.name, 'NS', words(names.value));
+      const isWanted = (/** @type {string[]} */ stored) => stored.toSorted().join() === wanted.toSorted().join();
       const now = (await call('GET', '/ns')).extra;
-      if (now.join() !== extra.join()) {
+      if (now.join() !== extra.join() && !isWanted(now)) {
         extra = now;
         throw new Error(`Conflict: someone else changed them to “${now.join(', ')}”. Save again to overwrite that.`);
       }
-      await call('PUT', '/ns', { body: { extra: await completeValues(zone.name, 'NS', words(names.value)) } });
+      await writeOrLookUp(() => call('PUT', '/ns', { body: { extra: wanted } }), async () => isWanted((await call('GET', '/ns')).extra));
       fields.forget(['extra']);
       toast('Saved');
       changed();

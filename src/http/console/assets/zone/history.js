@@ -12,7 +12,7 @@ import { isSoaOrApexNs, mayEdit } from './access.js';
 import { keyOf } from './draft.js';
 import { remarksView } from './warnings.js';
 
-const ALREADY_THERE = 'The zone is already as it was then';
+const ALREADY_THERE = 'The records and the TTL are already as they were then';
 
 /** @typedef {Pick<Change, 'recordsets' | 'shortened' | 'zone_ttl'> & Remarks} Preview */
 

@@ -1,6 +1,6 @@
 // The dialog that shows the draft as a diff, applies it as one change set, and resolves conflicts.
 
-/** @import {Edit, Recordset, Remarks, ZonePage} from '../../types.js' */
+/** @import {Edit, Recordset, ZonePage} from '../../types.js' */
 /** @import {Draft} from './draft.js' */
 import { ApiError } from '../lib/api.js';
 import { diff, isSame } from '../lib/diff.js';
@@ -10,7 +10,7 @@ import { count } from '../lib/format.js';
 import { button, dialog, form, notice, submit, toast } from '../lib/ui.js';
 import { itemOf, stored } from './draft.js';
 import { SINGLE_VALUED } from './record-types.js';
-import { remarksView } from './warnings.js';
+import { changeCheck } from './warnings.js';
 
 /**
  * The other user's recordset with the changes of an edit, or null if that is not a third choice.
@@ -41,25 +41,14 @@ export function openReview(page, draft) {
   const list = h('div', { class: 'stack' });
   const apply = submit('');
   apply.autofocus = true;
-  const warnings = h('div', { class: 'stack tight' });
-  /** @type {Promise<Remarks> | null} The check whose warnings are not shown yet. */
-  let checking = null;
-  const check = async () => {
-    const body = { dry_run: true, changes: draft.edits.map(itemOf) };
-    // Applying the draft shows its errors.
-    const own = (checking = page.call('POST', '/changesets', { body }).catch(() => ({})));
-    const found = await own;
-    if (checking !== own) return;
-    checking = null;
-    fill(warnings, remarksView(found));
-  };
+  const check = changeCheck(() => page.call('POST', '/changesets', { body: { dry_run: true, changes: draft.edits.map(itemOf) } }));
 
   dialog('Review changes', (close) => {
     const resolve = (/** @type {() => void} */ change) => () => {
       change();
       page.changed();
       if (draft.edits.length === 0) close();
-      else check();
+      else check.run();
       draw();
       (list.querySelector('button') ?? apply).focus();
     };
@@ -99,11 +88,10 @@ export function openReview(page, draft) {
       toast(outcome);
     };
     draw();
-    check();
+    check.run();
     const hint = h('p', { class: 'hint' }, 'These are applied together, or not at all.');
-    return form([hint, warnings, list], [button('Keep editing', close), apply], async () => {
-      // Whoever is faster than the check must still see its warnings first.
-      if (checking && (await checking).warnings?.length) return;
+    return form([hint, check.element, list], [button('Keep editing', close), apply], async () => {
+      if (!(await check.mayApply())) return;
       const edits = draft.edits;
       refused.clear();
       try {

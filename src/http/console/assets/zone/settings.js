@@ -1,6 +1,7 @@
 // The settings tab: a zone's own fields, and its deletion.
 
 /** @import {Dnssec, ZonePage} from '../../types.js' */
+import { writeOrLookUp } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { absolute, number, words } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
@@ -65,13 +66,16 @@ export function settingsTab(page) {
     const changes = Object.entries({ ...own, description: description.value || null }).filter(([key, value]) => differs(key, value));
     // The API has no precondition for a zone, so the edited fields are read again just before they are written.
     const stored = await call('GET', '');
-    const conflicts = changes.map(([key]) => key).filter((key) => differs(key, stored[key]));
+    const unsaved = (/** @type {Record<string, unknown>} */ now) => changes.filter(([key, value]) => String(now[key] ?? '') !== String(value ?? ''));
+    const conflicts = unsaved(stored).map(([key]) => key).filter((key) => differs(key, stored[key]));
     for (const key of conflicts) base[key] = stored[key];
     if (conflicts.length > 0) {
       const theirs = conflicts.map((key) => `the ${FIELD_NAMES[key]} to “${stored[key] ?? ''}”`).join(' and ');
       throw new Error(`Conflict: someone else changed ${theirs}. Save again to overwrite that.`);
     }
-    if (changes.length > 0) await call('PATCH', '', { body: Object.fromEntries(changes) });
+    if (unsaved(stored).length > 0) {
+      await writeOrLookUp(() => call('PATCH', '', { body: Object.fromEntries(changes) }), async () => unsaved(await call('GET', '')).length === 0);
+    }
     fields.forget(['email', 'ttl', 'masters', 'description']);
     toast('Saved');
     // Draws the whole page again, whose heading shows these fields too.

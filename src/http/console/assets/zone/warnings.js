@@ -26,7 +26,7 @@ function summaryOf(warnings) {
 
 /** @param {Warning} warning */
 const warningView = ({ name, type, record, harm, correction }) => notice('warn', h('div', {},
-  h('code', { class: 'line' }, [readable(name), type, record].filter(Boolean).join(' ')),
+  h('code', { class: 'line' }, [readable(name), type !== 'SOA' && type, record].filter(Boolean).join(' ')),
   `${harm.charAt(0).toUpperCase()}${harm.slice(1)}; ${inConsoleTerms(correction)}.`));
 
 /** @param {Warning} warning */
@@ -46,6 +46,37 @@ export const notesView = (notes) => notes.length > 0 &&
  * @param {Remarks} remarks
  */
 export const remarksView = ({ warnings = [], notes = [] }) => [warnings.map(warningView), notesView(notes.map(warningText))];
+
+/**
+ * Runs the dry runs of a dialog's change set, and shows their remarks in `element`.
+ * @param {() => Promise<Remarks>} dryRun
+ */
+export function changeCheck(dryRun) {
+  const element = h('div', { class: 'stack tight' });
+  /** @type {Promise<Remarks & {failure?: string}> | null} The check whose remarks are not shown yet. */
+  let pending = null;
+  let hasFailed = false;
+  // Applying a change set shows why it is refused.
+  const failed = (/** @type {Error} */ error) =>
+    (error instanceof ApiError && error.status >= 400 && error.status < 500 && error.status !== 429 ? {} : { failure: error.message });
+  const run = async () => {
+    const own = (pending = dryRun().catch(failed));
+    /** @type {Remarks & {failure?: string}} */
+    const found = await own;
+    if (pending !== own) return found;
+    pending = null;
+    hasFailed = !!found.failure;
+    fill(element, hasFailed && notice('warn', `The check for mistakes has failed, and is repeated before this is applied. ${found.failure}`), remarksView(found));
+    return found;
+  };
+  /** False if there is a warning that the user has not seen yet. */
+  const mayApply = async () => {
+    if (!pending) return !hasFailed || !(await run()).warnings?.length;
+    const found = await pending;
+    return !found.failure && !found.warnings?.length;
+  };
+  return { element, run, mayApply };
+}
 
 /**
  * Shows the parent zone's records that a zone hides. The other warnings of its status have their own places.
