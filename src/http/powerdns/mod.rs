@@ -3,6 +3,7 @@
 //! Invariants: requests pass the same pipeline as those of `/v2`, and central decides all that depends on stored data.
 //! PowerDNS documents these routes, so they are not in `/openapi.json`.
 
+mod cryptokeys;
 mod error;
 mod rrsets;
 mod view;
@@ -54,6 +55,14 @@ pub(super) fn routes() -> Routes {
         WITHIN_RULES,
     );
     routes
+        .at(path("/zones/{zone_id}/cryptokeys"), wrong_method)
+        .undocumented(Method::GET, cryptokeys::list, BEYOND_RULES)
+        .undocumented(Method::POST, cryptokeys::create, BEYOND_RULES);
+    routes
+        .at(path("/zones/{zone_id}/cryptokeys/{key_id}"), wrong_method)
+        .undocumented(Method::GET, cryptokeys::show, BEYOND_RULES)
+        .undocumented(Method::DELETE, cryptokeys::delete, BEYOND_RULES);
+    routes
 }
 
 pub(super) fn scope() -> impl HttpServiceFactory + use<> {
@@ -92,8 +101,7 @@ fn server_view() -> Value {
     })
 }
 
-/// Answers a request for a part of the PowerDNS API that Ordain lacks. The status is 404 and not 501, because
-/// DNSControl lists a zone's `cryptokeys` and aborts on any error except 404.
+/// Answers a request for a part of the PowerDNS API that Ordain lacks.
 async fn not_implemented(request: HttpRequest) -> HandlerResult {
     let message = format!(
         "Ordain does not implement {} of the PowerDNS API; it serves the zones and recordsets below {SERVER}",

@@ -100,11 +100,11 @@ pub(super) async fn notify(ctx: Ctx, ZoneName(name): ZoneName) -> HandlerResult 
     Ok(json(&mut HttpResponse::Ok(), &json!({"result": "The name servers are notified of every change"})))
 }
 
-async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
+pub(super) async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     Ok(ctx.central(GetPowerdnsZone { name, rrsets: Selection::Nothing }).await?.zone)
 }
 
-async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
+pub(super) async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     Ok(ctx.central(ChoosePowerdnsZone { name, is_deletion: false }).await?.into_inner())
 }
 

@@ -1,6 +1,7 @@
 //! The PowerDNS API where it meets the rest of Ordain. `tests/servers/nameservers/powerdns_api` compares it with PowerDNS.
 
 mod by_name;
+mod cryptokeys;
 mod rrsets;
 mod zones;
 

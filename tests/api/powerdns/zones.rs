@@ -66,9 +66,7 @@ fn is_off_by_default_and_names_what_it_lacks() {
         let rig = rig(&Wire::Codec).await;
         let member = rig.member().with("X-API-Key", "anything");
         member.post(ZONES, new(ORIGIN)).await.is(201);
-        for path in
-            [format!("{ZONE}/cryptokeys"), format!("{ZONE}/metadata"), "/api/v1/servers/other".to_owned()]
-        {
+        for path in [format!("{ZONE}/metadata"), "/api/v1/servers/other".to_owned()] {
             member.get(&path).await.is(404).says("does not implement");
         }
         member.post(ZONE, json!({})).await.is(405).says("does not implement POST");

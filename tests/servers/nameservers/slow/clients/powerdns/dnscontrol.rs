@@ -24,7 +24,7 @@ fn creates_a_zone_and_pushes_deletions_before_changes() {
     let zone = api.read(&path);
     assert_eq!((&zone["kind"], zone.get("type"), zone.get("soa_edit_api")), (&json!("Native"), None, None));
     assert_eq!(api.read(ZONES)[0]["name"], ORIGIN);
-    api.get(&format!("{path}/cryptokeys")).is(404);
+    assert_eq!(api.read(&format!("{path}/cryptokeys")), json!([]));
 
     // Without a declared SOA record, it deletes the zone's. The library reads the error only with this media type.
     let refused = push(422, &[delete(ORIGIN, "SOA")]).says("mailbox and timers");
