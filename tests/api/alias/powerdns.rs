@@ -20,8 +20,8 @@ impl AliasZone {
         self.serial().await
     }
 
-    async fn refuses_beside(&self, rrset: Value) {
-        let reply = self.world.api().patch(ZONE, json!({"rrsets": [rrset]})).await;
+    async fn refuses_beside(&self, rrsets: &[Value]) {
+        let reply = self.world.api().patch(ZONE, json!({"rrsets": rrsets})).await;
         reply.is(422).says("provides the A and AAAA");
     }
 
@@ -52,7 +52,7 @@ fn addresses_are_served_but_can_be_neither_read_nor_written() {
         let idle = [delete(APEX, "A"), replace(APEX, "AAAA", &[]), replace(APEX, "ALIAS", &[TARGET])];
         assert_eq!(site.patch(&idle).await, serial);
         // Not even with the data that they have.
-        site.refuses_beside(replace(APEX, "A", &["192.0.2.1"])).await;
+        site.refuses_beside(&[replace(APEX, "A", &["192.0.2.1"]), replace(APEX, "ALIAS", &[TARGET])]).await;
         assert_eq!(site.served(APEX).await, ["192.0.2.1", "2001:db8::1"]);
 
         site.patch(&[delete(APEX, "ALIAS")]).await;
@@ -62,30 +62,35 @@ fn addresses_are_served_but_can_be_neither_read_nor_written() {
 }
 
 #[test]
-fn one_patch_switches_between_addresses_and_an_alias_and_a_lone_replace_destroys_neither() {
-    for is_deletion_first in [true, false] {
+fn addresses_and_an_alias_replace_each_other_with_an_answer_at_every_moment() {
+    for deletion in ["first", "last", "in a further request"] {
         run(async {
             let site = AliasZone::with_powerdns().await;
             let (address, alias) = (replace(APEX, "A", &["198.51.100.1"]), replace(APEX, "ALIAS", &[TARGET]));
-            let switch = |old: &str, new: &Value| match is_deletion_first {
-                true => [delete(APEX, old), new.clone()],
-                false => [new.clone(), delete(APEX, old)],
+            let switch = async |old: &str, new: &Value| {
+                site.patch(&match deletion {
+                    "first" => vec![delete(APEX, old), new.clone()],
+                    "last" => vec![new.clone(), delete(APEX, old)],
+                    _ => vec![new.clone()],
+                })
+                .await;
+                assert_eq!(site.served(APEX).await, ["198.51.100.1"]);
+                site.patch(&[delete(APEX, old)]).await;
             };
             site.patch(std::slice::from_ref(&address)).await;
-            site.refuses_beside(alias.clone()).await;
+            site.refuses_beside(&[alias.clone(), address.clone()]).await;
             assert_eq!(site.shown("").await, ["A 198.51.100.1"]);
 
             site.world.resolver().behave(ServerBehaviour::Failing);
-            site.patch(&switch("A", &alias)).await;
+            switch("A", &alias).await;
             assert_eq!(site.served(APEX).await, ["198.51.100.1"]);
             site.world.resolver().behave(ServerBehaviour::Normal);
             site.becomes(APEX, "resolved").await;
             site.serial().await;
-            site.refuses_beside(address.clone()).await;
             assert_eq!(site.shown("").await, [format!("ALIAS {TARGET}")]);
             assert_eq!(site.served(APEX).await, ["192.0.2.1"]);
 
-            site.patch(&switch("ALIAS", &address)).await;
+            switch("ALIAS", &address).await;
             assert_eq!(site.served(APEX).await, ["198.51.100.1"]);
             site.world.advance(ROUND).await;
             assert_eq!(site.served(APEX).await, ["198.51.100.1"]);

@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - The changes of one recordset apply in order and yield at most one item.
+//! - A REPLACE of an ALIAS deletes the addresses at its name, and the reverse, unless the request names those too.
 //! - Writing what a client has read yields no item, so it is accepted for managed recordsets too.
 //! - Given content is parsed by [`RrsetChange::parse`], which needs no stored data. The cost of a change then does not
 //!   grow with the records that its recordset has.
@@ -167,6 +168,24 @@ pub fn plan<'a>(
             Err(error) => errors.push((change.at, error)),
         }
     }
+    // external-dns sends the new type first, and deletes the old one only in a further request.
+    let mut rivals = Vec::new();
+    let mut displaced = HashSet::new();
+    for item in items.iter().filter(|item| item.step == Step::Upsert) {
+        let Subject::Named(name, kind) = &item.subject else { continue };
+        let last = groups.get(&(name, *kind)).and_then(|group| group.last());
+        let is_replacement =
+            last.is_some_and(|last| matches!(last.change.records, RecordsChange::Replace(_)));
+        for &rival in rival_types(*kind).iter().filter(|_| is_replacement) {
+            if !groups.contains_key(&(name, rival))
+                && stored(name, rival).is_some_and(|set| !set.managed)
+                && displaced.insert((name, rival))
+            {
+                rivals.push(deletion(item.at, name, rival));
+            }
+        }
+    }
+    items.extend(rivals);
     // The change set would call these a change of managed records, which the client cannot see.
     let deleted: HashSet<&Name> = items
         .iter()
@@ -188,6 +207,28 @@ pub fn plan<'a>(
         }
     }
     if errors.is_empty() { Ok(Plan { items, soa }) } else { Err(errors) }
+}
+
+/// The types that cannot share their name with `kind`, by the rule of ALIAS.
+fn rival_types(kind: RecordType) -> &'static [RecordType] {
+    match kind {
+        RecordType::ALIAS => &ADDRESS_TYPES,
+        _ if ADDRESS_TYPES.contains(&kind) => &[RecordType::ALIAS],
+        _ => &[],
+    }
+}
+
+fn deletion(at: u32, name: &Name, kind: RecordType) -> Item {
+    let subject = Subject::Named(name.clone(), kind);
+    Item {
+        at,
+        step: Step::Delete,
+        subject,
+        ttl: None,
+        description: None,
+        records: Vec::new(),
+        if_version: None,
+    }
 }
 
 fn outcome(

@@ -48,30 +48,27 @@ fn creates_updates_and_deletes_endpoints_with_their_owners() {
     served(&endpoints[..2]);
 }
 
-/// It sends a CNAME at the apex as an ALIAS, and ends its round at a refused creation, before the deletions.
+/// It sends a CNAME at the apex as an ALIAS, and deletes the old type after it has created the new one.
 #[test]
-fn apex_is_switched_to_an_alias_and_back_as_the_manual_says() {
+fn apex_is_switched_to_an_alias_and_back() {
     let (setup, api) = Setup::with_token("external-dns", &[ORIGIN], &resolver::start());
     let address = [replace(ORIGIN, "A", &["192.0.2.1"])];
     let alias = [replace(ORIGIN, "ALIAS", &["balancer.example.net."])];
     let serves = |address: &str| setup.assert_publishes(ORIGIN, &[format!("{ORIGIN} 300 A {address}")]);
-    let is_refused = |creation: &[Value]| {
-        let error = api.patch_rrsets(ORIGIN, creation).is(422)["error"].to_string();
-        assert!(error.contains(ORIGIN) && error.contains("provides the A and AAAA"), "{error}");
-    };
     api.patch_rrsets(ORIGIN, &address).is(204);
-    is_refused(&alias);
     serves("192.0.2.1");
 
-    setup.run(&setup.recipe("external-dns-switch"));
+    api.patch_rrsets(ORIGIN, &alias).is(204);
+    api.patch_rrsets(ORIGIN, &[delete(ORIGIN, "A")]).is(204);
     resolver::until_served(&setup);
     // The next round finds what it wants, and no address to delete.
     assert_eq!(contents(&api.rrset(ORIGIN, ORIGIN, "ALIAS")["records"]), ["balancer.example.net."]);
     assert!(api.rrset(ORIGIN, ORIGIN, "A").is_null());
     api.patch_rrsets(ORIGIN, &[replace(ORIGIN, "ALIAS", &["other.example.net."])]).is(204);
-    is_refused(&address);
     serves(&resolver::ADDRESS.to_string());
 
-    api.patch_rrsets(ORIGIN, &[delete(ORIGIN, "ALIAS"), address[0].clone()]).is(204);
+    api.patch_rrsets(ORIGIN, &address).is(204);
+    serves("192.0.2.1");
+    api.patch_rrsets(ORIGIN, &[delete(ORIGIN, "ALIAS")]).is(204);
     serves("192.0.2.1");
 }
