@@ -138,10 +138,11 @@ impl ApiSettings {
         let path = path.trim_end_matches('/');
         if path.ends_with("/zones/tasks/imports") || path.ends_with("/zones/tasks/plan") {
             self.max_import
-        } else if path.starts_with("/v2/zones/") && path.ends_with("/changesets") {
+        } else if path.starts_with("/v2/zones/") && path.ends_with("/changesets")
+            || path.starts_with("/api/v1/servers/localhost/zones")
+        {
             self.max_changeset_body
         } else if path.starts_with("/v2/zones/") && path.ends_with("/plans")
-            || path.starts_with("/api/v1/servers/localhost/zones")
             || path.starts_with("/v2/deposits/")
         {
             self.max_bulk_body

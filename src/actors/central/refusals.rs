@@ -377,7 +377,12 @@ pub(super) fn duplicate_change() -> Fault {
 }
 
 pub(super) fn changeset_size(limit: usize) -> Fault {
-    Fault::too_large("changeset_size", format!("More than {limit} recordsets would be changed"))
+    Fault::too_large(
+        "changeset_size",
+        format!(
+            "More than {limit} recordsets would be changed; see [central] max_changeset_items and max_rollback_recordsets"
+        ),
+    )
 }
 
 /// The API asks again with the limit in the details.

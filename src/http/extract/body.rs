@@ -138,27 +138,6 @@ impl FromRequest for MaybeObject {
     }
 }
 
-/// The JSON body of a route that can read a large one piece by piece.
-pub(in crate::http) enum SizedBody {
-    Small(Object),
-    /// Not yet parsed, with the permit to hold it.
-    Large(Bytes, Permit),
-}
-
-impl SizedBody {
-    /// Reads the body. A large one is read only if `rule` allows the request.
-    pub(in crate::http) async fn read(ctx: &Ctx, mut stream: Streamed, rule: Rule) -> Result<Self, ApiError> {
-        check_media(&stream.media, &Method::POST)?;
-        match stream.whole_file(ctx, rule).await? {
-            (text, Some(permit)) => Ok(Self::Large(text, permit)),
-            (text, None) => {
-                stream.before_parsing(&text).await?;
-                Object::parse(&text).map(Self::Small)
-            }
-        }
-    }
-}
-
 /// A body that is read on demand, within the size limit and the client timeout.
 pub(crate) struct Streamed {
     /// The declared media type: lowercase, without parameters.
@@ -245,6 +224,20 @@ impl Streamed {
         Ok((self.rest(start).await?, Some(permit)))
     }
 
+    /// Reads a JSON body for a caller that builds no tree of a large one. That is read only if `rule` allows the
+    /// request, and comes with the permit to hold it.
+    pub(in crate::http) async fn large_json(
+        &mut self,
+        ctx: &Ctx,
+        rule: Rule,
+    ) -> Result<(Bytes, Option<Permit>), ApiError> {
+        let (text, permit) = self.whole_file(ctx, rule).await?;
+        if permit.is_none() {
+            self.before_parsing(&text).await?;
+        }
+        Ok((text, permit))
+    }
+
     /// Reads the whole JSON body of a route that does not take zone files, and waits until it may be parsed.
     pub(crate) async fn all(&mut self) -> Result<Bytes, ApiError> {
         let text = self.rest(BytesMut::new()).await?;
@@ -306,7 +299,7 @@ fn check_content_type(method: &Method, headers: &HeaderMap) -> Result<(), ApiErr
     check_media(media(headers), method)
 }
 
-fn check_media(media: &str, method: &Method) -> Result<(), ApiError> {
+pub(in crate::http) fn check_media(media: &str, method: &Method) -> Result<(), ApiError> {
     let patch = media.eq_ignore_ascii_case("application/json-patch+json");
     if media.eq_ignore_ascii_case("application/json") || (patch && method != Method::PATCH) {
         return Ok(());

@@ -91,7 +91,7 @@ pub(super) async fn show(ctx: Ctx, ZoneName(name): ZoneName, request: HttpReques
 
 pub(super) async fn create(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> HandlerResult {
     let zone = find_for_change(&ctx, name).await?;
-    let NewKey { active, published, algorithm, bits, content, privatekey } = read_json(body).await?;
+    let NewKey { active, published, algorithm, bits, content, privatekey } = read_json(&ctx, body).await?.0;
     let is_chosen = [algorithm, content, privatekey].iter().flatten().any(|text| !text.is_empty())
         || bits.is_some_and(|bits| bits > 0);
     if is_chosen || active != Some(true) || published == Some(false) {

@@ -6,14 +6,18 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
+use ordain_domain::auth::policy::Rule;
 use ordain_domain::ids::RequestId;
+use ordain_runtime::sync::fair_limit::Permit;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::actors::central::api::parent::DS_CONFLICT;
+use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::error_text;
 use crate::http::extract::body::Streamed;
+use crate::http::v2::plans::blocking;
 use crate::transport::Fault;
 
 /// The only kind of error that PowerDNS answers with 400.
@@ -45,10 +49,21 @@ pub(super) fn respond(error: &ApiError, request: Option<RequestId>) -> HttpRespo
     json(&mut response, &json!({"error": text}))
 }
 
-/// Reads a JSON body whatever its declared media type, as PowerDNS does.
-pub(super) async fn read_json<T: DeserializeOwned>(mut body: Streamed) -> Result<T, ApiError> {
-    serde_json::from_slice(&body.all().await?).map_err(|error| {
+/// Reads a JSON body whatever its declared media type, as PowerDNS does. A large one comes with the permit to hold it,
+/// and `T` must take little more memory than its text.
+pub(super) async fn read_json<T: DeserializeOwned + Send + 'static>(
+    ctx: &Ctx,
+    mut body: Streamed,
+) -> Result<(T, Option<Permit>), ApiError> {
+    let (text, permit) = body.large_json(ctx, Rule::FindRecordsets).await?;
+    let (parsed, permit) = match permit {
+        None => (serde_json::from_slice(&text), None),
+        // The task owns the permit, because it goes on if the client leaves.
+        permit => blocking(move || (serde_json::from_slice(&text), permit)).await?,
+    };
+    let parsed = parsed.map_err(|error| {
         let kind = if error.is_data() { "invalid_object" } else { MALFORMED };
-        Fault::invalid(kind, format!("Invalid request body: {error}")).into()
-    })
+        Fault::invalid(kind, format!("Invalid request body: {error}"))
+    })?;
+    Ok((parsed, permit))
 }

@@ -9,6 +9,7 @@ use ordain_domain::violation::PathElement;
 use ordain_domain::zone::powerdns::content;
 use ordain_domain::zone::powerdns::patch::{RecordsChange, RrsetChange};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use crate::http::error::ApiError;
 use crate::http::extract::value::{MAX_DESCRIPTION, integer};
@@ -19,7 +20,8 @@ pub(super) struct RrsetBody {
     #[serde(rename = "type")]
     kind: String,
     changetype: Option<String>,
-    ttl: Option<serde_json::Value>,
+    /// Not parsed yet, because the tree of a long list would take many times its size.
+    ttl: Option<Box<RawValue>>,
     records: Option<Vec<RecordBody>>,
     comments: Option<Vec<CommentBody>>,
 }
@@ -140,7 +142,9 @@ impl RrsetBody {
 
     fn ttl(&self) -> Result<Option<Ttl>, String> {
         let Some(value) = &self.ttl else { return Ok(None) };
-        let ttl = integer(value, "ttl").ok().and_then(|seconds| Ttl::new(seconds).ok());
+        let scalar = Some(value.get()).filter(|text| !text.starts_with(['[', '{']));
+        let value = scalar.and_then(|text| serde_json::from_str(text).ok());
+        let ttl = value.and_then(|value| Ttl::new(integer(&value, "ttl").ok()?).ok());
         ttl.map(Some).ok_or_else(|| format!("ttl must be a number from 0 to {}", i32::MAX))
     }
 

@@ -51,7 +51,7 @@ pub(super) async fn show(ctx: Ctx, ZoneName(name): ZoneName) -> HandlerResult {
 
 pub(super) async fn create(ctx: Ctx, body: Streamed) -> HandlerResult {
     let filter = Filter::of(&ctx)?;
-    let body: ZoneBody = read_json(body).await?;
+    let (body, _permit) = read_json::<ZoneBody>(&ctx, body).await?;
     let message = body.creation(&ctx.api.settings.supported_types)?;
     let deadline = Instant::now() + DELETION_TIMEOUT.min(ctx.cx.remaining() / 2);
     let force = is_forced(&ctx)?;
@@ -70,7 +70,7 @@ pub(super) async fn create(ctx: Ctx, body: Streamed) -> HandlerResult {
 
 pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> HandlerResult {
     let zone = find_for_change(&ctx, name).await?;
-    let body: PatchBody = read_json(body).await?;
+    let (body, _permit) = read_json::<PatchBody>(&ctx, body).await?;
     let changes = rrsets::changes(&body.rrsets, &zone.name, &ctx.api.settings.supported_types, None)?;
     let patched = ctx.write_unless_abandoned(PatchRrsets { zone_id: zone.id, changes }).await;
     patched.map_err(|error| rrsets::locate(error, &body.rrsets))?;
@@ -79,7 +79,7 @@ pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) ->
 
 pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> HandlerResult {
     let zone = find_for_change(&ctx, name).await?;
-    let (changes, masters) = read_json::<ZoneBody>(body).await?.update(&zone)?;
+    let (changes, masters) = read_json::<ZoneBody>(&ctx, body).await?.0.update(&zone)?;
     // The masters go first, because only they can be refused to a caller who may update the zone.
     if masters.is_some() {
         ctx.central(UpdateZone { id: zone.id, changes: ZoneChanges { masters, ..ZoneChanges::default() } })

@@ -57,7 +57,7 @@ mod grant;
 mod imports;
 mod inherited;
 mod limits;
-mod plans;
+pub(super) mod plans;
 mod pools;
 mod query_counts;
 mod quota_usage;

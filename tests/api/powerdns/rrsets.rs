@@ -208,3 +208,24 @@ fn declared_soa_sets_the_mailbox_and_timers() {
         assert_eq!(member.read(&path).await, before.body);
     });
 }
+
+#[test]
+fn only_the_quotas_limit_the_size_of_a_push() {
+    let wire = &Wire::Codec;
+    wire.run(async {
+        let rig = super::start(ordain::testing::Spec::held().over(wire), |settings| {
+            settings.central.quotas.zone_recordsets = 3100;
+            settings.central.quotas.zone_records = 3100;
+        })
+        .await;
+        let member = rig.member();
+        member.zone(ORIGIN).await;
+        // These texts make the body larger than 1 MiB.
+        let text = format!("\"{}\" \"{0}\"", "x".repeat(150));
+        let sets =
+            |count| Vec::from_iter((0..count).map(|at| replace(&format!("h{at}.{ORIGIN}"), "TXT", &[&text])));
+        patch(member, &sets(3200)).await.is(413).says("Quota exceeded");
+        patch(member, &sets(3000)).await.is(204);
+        assert_eq!(records(member).await.len(), 3000);
+    });
+}

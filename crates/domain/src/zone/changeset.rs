@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Zone;
+use super::edit::Counts;
 use super::history::TtlChange;
 use super::recordset::Recordset;
 use crate::dns::name::Name;
@@ -18,7 +19,7 @@ use crate::tenancy::quota::Resource;
 pub const MAX_SMALL_ITEMS: usize = 50;
 /// The most items of any change set or rollback, so that it and its reply fit into a message.
 pub const MAX_ITEMS: usize = 100_000;
-/// A change set with more items or records than these is [huge](is_huge).
+/// A change set with more items or records than these is [huge](Extent::is_huge).
 const MAX_UNCHECKED_ITEMS: usize = 1000;
 const MAX_UNCHECKED_RECORDS: usize = 300_000;
 /// The items whose errors a refusal lists.
@@ -37,28 +38,34 @@ pub fn fitting(sizes: impl Iterator<Item = usize>, budget: usize) -> usize {
     sizes.take_while(has_room).count()
 }
 
-/// Whether a change set takes so long to validate that its [`least_usage`] is checked before its zone is locked.
-pub fn is_huge(items: &[Item]) -> bool {
-    items.len() > MAX_UNCHECKED_ITEMS || record_count(items) > MAX_UNCHECKED_RECORDS
+/// The size of a request that writes recordsets.
+#[derive(Debug, Clone, Copy)]
+pub struct Extent {
+    /// The recordsets that it creates, changes or deletes.
+    pub items: usize,
+    /// The records that those have afterwards.
+    pub records: usize,
 }
 
-/// What `zone` would at least hold after `items`, for each resource that would surely grow.
-pub fn least_usage(zone: &Zone, items: &[Item]) -> Vec<(Resource, u64)> {
-    // Each item creates a recordset, or changes one that exists.
-    let recordsets = (items.len() as u64).saturating_sub(zone.recordset_count);
-    let usage = [
-        (Resource::ZoneRecordsets, recordsets, zone.recordset_count),
-        (Resource::ZoneRecords, record_count(items) as u64, zone.record_count),
-    ];
-    usage
-        .into_iter()
-        .filter(|(_, after, before)| after > before)
-        .map(|(resource, after, _)| (resource, after))
-        .collect()
-}
+impl Extent {
+    pub fn of(items: &[Item]) -> Self {
+        Self { items: items.len(), records: items.iter().map(|item| item.records.len()).sum() }
+    }
 
-fn record_count(items: &[Item]) -> usize {
-    items.iter().map(|item| item.records.len()).sum()
+    /// Whether the request takes so long to validate that its [`Self::least_usage`] is checked before the transaction.
+    pub const fn is_huge(self) -> bool {
+        self.items > MAX_UNCHECKED_ITEMS || self.records > MAX_UNCHECKED_RECORDS
+    }
+
+    /// What a zone that holds `held` would at least hold afterwards, for each resource that would surely grow.
+    pub fn least_usage(self, held: Counts) -> Vec<(Resource, u64)> {
+        let usage = [
+            (Resource::ZoneRecordsets, (self.items as u64).saturating_sub(held.recordsets), held.recordsets),
+            (Resource::ZoneRecords, self.records as u64, held.records),
+        ];
+        let growing = usage.into_iter().filter(|(_, after, before)| after > before);
+        growing.map(|(resource, after, _)| (resource, after)).collect()
+    }
 }
 
 /// The operation of a change set item.

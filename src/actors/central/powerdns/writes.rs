@@ -45,6 +45,7 @@ struct Patch<'a> {
 
 impl Handle<PatchRrsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: PatchRrsets) -> Result<(), Fault> {
+        self.check_extent(cx, Some(m.zone_id), patch::extent(&m.changes)).await?;
         let (patch, lag) = (self.prepare_patch(cx, m.zone_id, &m.changes).await?, Lag::default());
         let attempt = || {
             self.once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &patch, &lag)))
@@ -72,6 +73,7 @@ impl Handle<ForceCreatePowerdnsZone> for CentralService {
 impl CentralService {
     async fn create_powerdns_zone(&self, cx: &Cx, m: &CreatePowerdnsZone, force: bool) -> Result<(), Fault> {
         let new = self.prepare_zone(cx, m.zone.clone(), force).await?;
+        self.check_extent(cx, None, patch::extent(&m.changes)).await?;
         let mut patch = self.prepare_patch(cx, new.id, &m.changes).await?;
         patch.prepared.creates_zone = true;
         let attempt = || {

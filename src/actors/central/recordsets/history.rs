@@ -3,10 +3,9 @@
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::dns::serial::Serial;
 use ordain_domain::page::Page;
-use ordain_domain::zone::changeset::{self, Applied, Reverted};
+use ordain_domain::zone::changeset::{Applied, Extent, Reverted};
 use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::history::{HistoryItem, RollbackPoint, Since};
-use ordain_store::repo::admin::quotas;
 use ordain_store::repo::{history, versions};
 
 use super::prepared::Prepared;
@@ -80,15 +79,7 @@ impl CentralService {
         if m.items.len() > self.config.changeset_limit() {
             return Err(refusals::changeset_size(self.config.changeset_limit()));
         }
-        if changeset::is_huge(&m.items) {
-            let zone = self.visible_zone(cx, m.zone_id).await?;
-            self.allow_zone(cx, Rule::CreateChangeset, &zone)?;
-            if let Some(project) = &zone.project_id {
-                let rules = self.config.quota_rules();
-                let quotas = self.store.read(|tx| Box::pin(quotas::effective(tx, project, rules))).await?;
-                refusals::check_quotas(&quotas, &changeset::least_usage(&zone, &m.items))?;
-            }
-        }
+        self.check_extent(cx, Some(m.zone_id), Extent::of(&m.items)).await?;
         let mut prepared = self.prepare_changeset(cx, m).await?;
         prepared.source = source;
         Ok(prepared)

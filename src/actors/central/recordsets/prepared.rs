@@ -7,31 +7,35 @@
 //! update key.
 //!
 //! Invariants:
-//! - Preparing refuses a write only if its deadline has passed, its client has gone or its project has too many large
-//!   writes. All other errors come from the transaction, so preparing does not change their order.
+//! - Preparing refuses a write only if its deadline has passed, its client has gone, it is far beyond its zone's quotas
+//!   or its project has too many large writes.
+//!   All other errors come from the transaction, so preparing does not change their order.
 //! - Only a few large writes of a project run at a time. The others wait here, and not ahead of other projects in the
 //!   queue for SQLite's write connection.
 //! - A transaction can ask for more preparation, a [scan](super::scan) or [lookups](super::targets), each at most once.
 //!   The write is refused until it has had that, so it can safely be tried again. The refusal never reaches the client.
 
 use futures::future::BoxFuture;
+use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::restrictions::WriteAccess;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::{ProjectId, ZoneId};
 use ordain_domain::zone::Zone;
-use ordain_domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
+use ordain_domain::zone::changeset::{Extent, MAX_SMALL_ITEMS, Subject};
+use ordain_domain::zone::edit::Counts;
 use ordain_domain::zone::generation::Generation;
 use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
 use ordain_store::Store;
+use ordain_store::repo::admin::quotas;
 use ordain_store::repo::recordsets;
 use parking_lot::Mutex;
 
 use super::rules::Source;
 use super::scan::Scan;
 use super::targets::Targets;
-use crate::actors::central::CentralService;
 use crate::actors::central::api::changes::ApplyChangeset;
+use crate::actors::central::{CentralService, refusals};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// A write is large if it has more than [`MAX_SMALL_ITEMS`] recordsets, or more bytes than this to parse and to match.
@@ -141,6 +145,31 @@ impl CentralService {
             false => None,
         };
         Ok(Prepared::new(access, permit))
+    }
+
+    /// Refuses a huge write that cannot fit the quotas, so that no project holds the database for more than those allow.
+    /// Without `zone`, the write fills a new one.
+    pub(crate) async fn check_extent(
+        &self,
+        cx: &Cx,
+        zone: Option<ZoneId>,
+        extent: Extent,
+    ) -> Result<(), Fault> {
+        if !extent.is_huge() {
+            return Ok(());
+        }
+        let (project, held) = match zone {
+            Some(id) => {
+                let zone = self.visible_zone(cx, id).await?;
+                self.allow_zone(cx, Rule::CreateChangeset, &zone)?;
+                (zone.project_id.clone(), Counts::of(&zone))
+            }
+            None => (cx.caller.project.clone(), Counts { recordsets: 0, records: 0 }),
+        };
+        let Some(project) = &project else { return Ok(()) };
+        let rules = self.config.quota_rules();
+        let quotas = self.store.read(|tx| Box::pin(quotas::effective(tx, project, rules))).await?;
+        refusals::check_quotas(&quotas, &extent.least_usage(held))
     }
 
     pub(super) async fn prepare_changeset(&self, cx: &Cx, m: &ApplyChangeset) -> Result<Prepared, Fault> {

@@ -6,7 +6,7 @@ pub(crate) mod body;
 mod large;
 
 use actix_web::HttpResponse;
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 use ordain_domain::auth::policy::Rule;
 use ordain_domain::ids::{RecordsetId, ZoneId};
 use ordain_domain::zone::changeset::{Applied, ItemOutcome, Reverted};
@@ -24,7 +24,7 @@ use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::file_changes::{ApplyFileChanges, ApplyUndo, UndoChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::extract::body::{Object, SizedBody, Streamed};
+use crate::http::extract::body::{Object, Streamed, check_media};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{
@@ -109,18 +109,20 @@ fn reject_in_query(ctx: &Ctx, members: &[&str]) -> Result<(), ApiError> {
     }
 }
 
-async fn create(ctx: Ctx, path: ZonePath, stream: Streamed) -> HandlerResult {
+async fn create(ctx: Ctx, path: ZonePath, mut stream: Streamed) -> HandlerResult {
+    check_media(&stream.media, &Method::POST)?;
     reject_in_query(&ctx, &["dry_run", "if_serial"])?;
     // The pipeline has put a well-formed id into the request id.
     super::activity::edit_id(ctx.query.get("edit_id"))?;
     // The parsed tree is dropped here, because the write may wait for long.
-    let (read, _permit) = match SizedBody::read(&ctx, stream, Rule::FindRecordsets).await? {
-        SizedBody::Small(object) => {
+    let (read, _permit) = match stream.large_json(&ctx, Rule::FindRecordsets).await? {
+        (text, None) => {
+            let object = Object::parse(&text)?;
             let settings = &ctx.api.settings;
             let max_items = settings.max_changeset_items;
             (body::changeset(&object, path.zone_id, &settings.supported_types, max_items)?, None)
         }
-        SizedBody::Large(text, permit) => {
+        (text, Some(permit)) => {
             let api = ctx.api.clone();
             // The task owns the permit, because it goes on if the client leaves.
             let parse = move || (large::changeset(&text, path.zone_id, &api.settings), permit);

@@ -231,7 +231,7 @@ fn name_zone(bytes: Vec<u8>, given: Option<Name>, file_name: &str) -> Result<(St
     Apex::find_allowing(&text, name.as_ref(), |_| true).map(|apex| (text, apex))
 }
 
-pub(super) async fn blocking<T: Send + 'static>(
+pub(in crate::http) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Fault> {
     tokio::task::spawn_blocking(work).await.map_err(|error| Fault::internal("unknown", error.to_string()))

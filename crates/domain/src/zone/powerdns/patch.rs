@@ -22,7 +22,7 @@ use crate::dns::soa::email_of;
 use crate::dns::ttl::Ttl;
 use crate::ids::RecordsetId;
 use crate::zone::alias::{self, ADDRESS_TYPES, AliasError};
-use crate::zone::changeset::{Item, Step, Subject};
+use crate::zone::changeset::{Extent, Item, Step, Subject};
 use crate::zone::ownership::{Editor, Operation, Verdict};
 use crate::zone::record_list::{Key, RecordList, key};
 use crate::zone::recordset::Recordset;
@@ -81,6 +81,15 @@ impl RrsetChange {
             (text, key)
         };
         Ok(Parsed { change: self, records: self.contents().iter().map(parse).collect() })
+    }
+}
+
+/// The size of a request. A recordset may have several changes.
+pub fn extent(changes: &[RrsetChange]) -> Extent {
+    let replacements = changes.iter().filter(|change| matches!(change.records, RecordsChange::Replace(_)));
+    Extent {
+        items: changes.iter().map(|change| (&change.name, change.kind)).collect::<HashSet<_>>().len(),
+        records: replacements.map(|change| change.contents().len()).sum(),
     }
 }
 
