@@ -320,6 +320,39 @@ fn push_of_a_whole_zone_keeps_what_ordain_has_added() {
 }
 
 #[test]
+fn push_never_writes_an_old_ds_record_of_a_hosted_child() {
+    run(async {
+        let site = Site::start().await?;
+        let api = site.world.member_of("shop");
+        let owner = site.member("shop");
+        owner.put("/dnssec", json!({"enabled": true})).await.succeeds();
+        let child = zones::create(&site.world, &api, CHILD).await?;
+        site.world.until("the delegation", async || Ok(!site.set(CHILD, "NS").await.is_null())).await?;
+        let key = owner.post("/update_keys", json!({"name": "key"})).await.id();
+        let old = format!("1 13 2 {}", "ab".repeat(32));
+        let push = async |host: &str| {
+            let before = site.state(CHILD, "DS").await;
+            let operations = vec![(Name::parse(CHILD).unwrap(), addition("DS", &old))];
+            assert!(dynamic_update(&site.world, &site.zone, &key, operations).await);
+            let rrsets = [rrset(CHILD, "DS", &[&old]), rrset(host, "A", &["192.0.2.1"])];
+            api.patch(POWERDNS, json!({"rrsets": rrsets})).await.is(204);
+            assert_eq!(site.state(CHILD, "DS").await, before);
+            assert!(!site.set(host, "A").await.is_null());
+        };
+        push("unsigned.example.org.").await;
+        api.in_zone(&child).put("/dnssec", json!({"enabled": true})).await.succeeds();
+        for _ in 0..200 {
+            if site.set(CHILD, "DS").await.is_null() {
+                site.world.advance(Duration::from_mins(30)).await;
+            }
+        }
+        assert!(!site.set(CHILD, "DS").await.is_null());
+        push("signed.example.org.").await;
+        Ok(())
+    });
+}
+
+#[test]
 fn refusals_name_the_recordset_its_holder_and_the_remedy() {
     run(async {
         let site = Site::start().await?;

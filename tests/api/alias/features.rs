@@ -126,7 +126,7 @@ fn dynamic_updates_change_neither_the_alias_nor_its_addresses() {
         for (name, operation, is_refused) in [
             (WWW, Operation::DeleteName, false),
             (WWW, Operation::DeleteSet("A".parse()?), false),
-            (WWW, addition("A", "192.0.2.9"), true),
+            (WWW, addition("A", "192.0.2.9"), false),
             (WWW, addition("AAAA", "2001:db8::9"), true),
             (WWW, addition("ALIAS", "other.example.net."), true),
             // It is ignored, like any CNAME beside other records (RFC 2136).

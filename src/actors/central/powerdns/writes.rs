@@ -30,6 +30,7 @@ use crate::actors::central::dnssec::parent_check;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
 use crate::actors::central::recordsets::prepared::Prepared;
+use crate::actors::central::recordsets::pushed_ds::without_ds_of_children;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::zone_access::{lock_visible, writable};
 use crate::actors::central::zones::creation::{self, Created, NewZone};
@@ -149,6 +150,7 @@ impl CentralService {
             existing.rows.get(&RecordsetKey::of(name, kind))
         })
         .map_err(refused)?;
+        let items = without_ds_of_children(tx, zone_id, &existing, items).await?;
         let changeset = ApplyChangeset { zone_id, if_serial: None, dry_run: false, items };
         let mut writer = ZoneWriter::new(zone).with_dname(has_dname);
         let effects = self.write_submitted(tx, cx, prepared, &changeset, Some(existing), &mut writer).await?;

@@ -12,6 +12,7 @@ pub(crate) mod history;
 mod job;
 mod occlusion;
 pub(crate) mod prepared;
+pub(crate) mod pushed_ds;
 mod record_bytes;
 mod restored;
 mod reverse_zones;

@@ -60,6 +60,8 @@ pub enum Operation {
     Delete,
     /// A deletion through a protocol of tools that push whole zones: they delete whatever their source lacks.
     Omit,
+    /// An update with records through such a protocol. The tool's source may have an old value of the service's.
+    Push,
 }
 
 impl Operation {
@@ -125,18 +127,22 @@ impl Editor {
 
     pub fn decide(&self, set: &Recordset, operation: Operation) -> Verdict {
         use Holder::{Alias, ApexNs, ChildKeys, Delegation, NameServerAddress, OtherProject, Soa};
-        use Operation::{Create, Delete, Omit, Update};
+        use Operation::{Create, Delete, Omit, Push, Update};
 
         let is_owner = self.project == self.zone_project;
         let refusal = || self.refusal(set, operation);
         match (self.holder(set), operation) {
             (NameServerAddress | Delegation, Create { has_records: true }) if is_owner => Verdict::TakeOver,
-            (Soa, _) | (_, Create { .. }) | (ApexNs, Update { .. }) => Verdict::Refuse(refusal()),
+            (Soa, _) | (_, Create { .. }) | (ApexNs, Update { .. } | Push) => Verdict::Refuse(refusal()),
             (OtherProject(_), _) => Verdict::Foreign(refusal()),
             _ if self.is_open(set) => Verdict::Write,
-            (NameServerAddress | Delegation, Update { has_records: true }) if is_owner => Verdict::TakeOver,
-            (NameServerAddress | Delegation | ChildKeys | Alias, Omit) => Verdict::Ignore,
-            (_, Update { .. } | Delete | Omit) => Verdict::Refuse(refusal()),
+            (NameServerAddress | Delegation, Update { has_records: true } | Push) if is_owner => {
+                Verdict::TakeOver
+            }
+            (NameServerAddress | Delegation | ChildKeys | Alias, Omit) | (ChildKeys | Alias, Push) => {
+                Verdict::Ignore
+            }
+            (_, Update { .. } | Delete | Omit | Push) => Verdict::Refuse(refusal()),
         }
     }
 

@@ -100,7 +100,9 @@ impl fmt::Display for Refusal {
             (Operation::Update { .. }, Holder::ApexNs) if self.is_open => {
                 f.write_str("The NS recordset at the apex may not be updated")
             }
-            (Operation::Update { .. }, _) => f.write_str("Managed records may not be updated"),
+            (Operation::Update { .. } | Operation::Push, _) => {
+                f.write_str("Managed records may not be updated")
+            }
             (_, Holder::Soa) => f.write_str("Deleting a SOA recordset is not allowed"),
             _ => f.write_str("Managed records may not be changed"),
         }?;

@@ -5,13 +5,14 @@ use crate::auth::identity::CallerFlags;
 use crate::time::Timestamp;
 use crate::zone::{alias, edit};
 
-const OPERATIONS: [Operation; 6] = [
+const OPERATIONS: [Operation; 7] = [
     Operation::Create { has_records: true },
     Operation::Create { has_records: false },
     Operation::Update { has_records: true },
     Operation::Update { has_records: false },
     Operation::Delete,
     Operation::Omit,
+    Operation::Push,
 ];
 
 fn zone(which: &str) -> Zone {
@@ -61,35 +62,35 @@ fn recordset(which: &str, zone: &Zone) -> Recordset {
 fn verdict_depends_on_caller_zone_recordset_and_operation() {
     // One letter for each of OPERATIONS: Write, Foreign, Take over, Ignore, or a dash for a refusal.
     for (caller, zone_kind, existing, expected) in [
-        ("owner", "plain", "owner", "--WWWW"),
-        ("admin", "plain", "owner", "--WWWW"),
-        ("owner", "plain", "admin", "--WWWW"),
-        ("owner", "shared", "guest", "--FFFF"),
-        ("admin", "shared", "guest", "--FFFF"),
-        ("guest", "shared", "guest", "--WWWW"),
-        ("guest", "shared", "owner", "--FFFF"),
-        ("guest", "ownerless", "owner", "--FFFF"),
-        ("owner", "plain", "address", "T-T--I"),
-        ("admin", "plain", "address", "T-T--I"),
-        ("guest", "shared", "address", "-----I"),
-        ("privileged", "plain", "address", "T-WWWW"),
-        ("owner", "plain", "delegation", "T-T--I"),
-        ("guest", "shared", "delegation", "-----I"),
-        ("privileged", "plain", "delegation", "T-WWWW"),
-        ("owner", "secondary", "delegation", "------"),
-        ("owner", "plain", "ds", "-----I"),
-        ("owner", "plain", "alias", "-----I"),
-        ("privileged", "plain", "alias", "--WWWW"),
-        ("owner", "plain", "placeholder", "-----I"),
-        ("owner", "plain", "former address", "--WWWW"),
-        ("guest", "shared", "former address", "--FFFF"),
-        ("owner", "plain", "nsec", "------"),
-        ("owner", "plain", "sink", "------"),
-        ("privileged", "plain", "sink", "--WWWW"),
-        ("owner", "plain", "apex ns", "------"),
-        ("privileged", "plain", "apex ns", "----WW"),
-        ("owner", "plain", "soa", "------"),
-        ("privileged", "plain", "soa", "------"),
+        ("owner", "plain", "owner", "--WWWWW"),
+        ("admin", "plain", "owner", "--WWWWW"),
+        ("owner", "plain", "admin", "--WWWWW"),
+        ("owner", "shared", "guest", "--FFFFF"),
+        ("admin", "shared", "guest", "--FFFFF"),
+        ("guest", "shared", "guest", "--WWWWW"),
+        ("guest", "shared", "owner", "--FFFFF"),
+        ("guest", "ownerless", "owner", "--FFFFF"),
+        ("owner", "plain", "address", "T-T--IT"),
+        ("admin", "plain", "address", "T-T--IT"),
+        ("guest", "shared", "address", "-----I-"),
+        ("privileged", "plain", "address", "T-WWWWW"),
+        ("owner", "plain", "delegation", "T-T--IT"),
+        ("guest", "shared", "delegation", "-----I-"),
+        ("privileged", "plain", "delegation", "T-WWWWW"),
+        ("owner", "secondary", "delegation", "-------"),
+        ("owner", "plain", "ds", "-----II"),
+        ("owner", "plain", "alias", "-----II"),
+        ("privileged", "plain", "alias", "--WWWWW"),
+        ("owner", "plain", "placeholder", "-----II"),
+        ("owner", "plain", "former address", "--WWWWW"),
+        ("guest", "shared", "former address", "--FFFFF"),
+        ("owner", "plain", "nsec", "-------"),
+        ("owner", "plain", "sink", "-------"),
+        ("privileged", "plain", "sink", "--WWWWW"),
+        ("owner", "plain", "apex ns", "-------"),
+        ("privileged", "plain", "apex ns", "----WW-"),
+        ("owner", "plain", "soa", "-------"),
+        ("privileged", "plain", "soa", "-------"),
     ] {
         let zone = zone(zone_kind);
         let set = recordset(existing, &zone);

@@ -267,6 +267,7 @@ fn outcome(
     }
     let only_removes = new.records.is_empty()
         || group.iter().all(|parsed| matches!(parsed.change.records, RecordsChange::Prune(_)));
+    let operation = if only_removes { Operation::Omit } else { Operation::Push };
     let step = match before {
         None if new.records.is_empty() => return Ok(Outcome::Unchanged),
         None => check_new_name(&last.name).map(|()| Step::Upsert)?,
@@ -279,7 +280,7 @@ fn outcome(
                 advice: if set.kind == RecordType::Soa { SOA_ADVICE } else { NS_ADVICE },
             });
         }
-        Some(set) if only_removes && editor.decide(set, Operation::Omit) == Verdict::Ignore => {
+        Some(set) if editor.decide(set, operation) == Verdict::Ignore => {
             return Ok(Outcome::Unchanged);
         }
         Some(_) if new.records.is_empty() => Step::Delete,

@@ -246,7 +246,7 @@ impl Set<'_> {
         }
         // A tool deletes the records that it has read, and an alias may have got others since.
         let operation = if self.has_additions && !self.records.is_empty() {
-            ownership::Operation::Update { has_records: true }
+            ownership::Operation::Push
         } else {
             ownership::Operation::Omit
         };
