@@ -91,7 +91,7 @@
 /**
  * @typedef {{zone_id: string, names: string[] | null, types: string[] | null}} TokenRule
  * @typedef {{id: string, name: string, roles: string[], rules: TokenRule[] | null, networks: string[] | null,
- *   created_by: string | null, created_at: string, expires_at: string | null, last_used_at: string | null,
+ *   created_by: string | null, created_at: string, expires_at: string | null, renew_at?: string, last_used_at: string | null,
  *   created_by_name: string | null, token?: string, warnings?: string[]}} Token
  * @typedef {{kind: 'update' | 'tsig', name: string, zone_name: string | null, zone_deleted: boolean, in_use: boolean}} TokenKey
  * @typedef {{limit: number, used: number | null, zone: {id: string, name: string} | null}} Usage

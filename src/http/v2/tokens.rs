@@ -7,6 +7,7 @@ use ordain_config::Network;
 use ordain_domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
 use ordain_domain::auth::made_key::{KeyKind, MadeKey};
 use ordain_domain::auth::static_token::{SecretToken, TokenHash};
+use ordain_domain::auth::token_expiry::notice_at;
 use ordain_domain::ids::{ProjectId, StaticTokenId, ZoneId};
 use ordain_domain::page::NamedSortKey;
 use ordain_domain::time::Timestamp;
@@ -335,6 +336,9 @@ struct View<'a> {
     created_at: ApiTime,
     /// Null if the token does not expire.
     expires_at: Option<ApiTime>,
+    /// From when the token should be renewed. Present only if it lasts more than a week, and expires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renew_at: Option<ApiTime>,
     /// When the token was last presented, to within five minutes.
     last_used_at: Option<ApiTime>,
     /// Names the given roles that no policy rule mentions. Present only if a new token has any.
@@ -358,6 +362,7 @@ impl<'a> View<'a> {
             created_by_name: creator_name.map(String::as_str),
             created_at: ApiTime(token.created_at),
             expires_at: token.expires_at.map(ApiTime),
+            renew_at: token.expires_at.and_then(|end| notice_at(token.created_at, end)).map(ApiTime),
             last_used_at: token.last_used_at.map(ApiTime),
             warnings: None,
             links: Links::own(Link::new(base, PATH, token.id.uuid())),

@@ -148,6 +148,23 @@ fn token_in_use_is_a_problem_near_its_expiry_until_it_is_renewed() {
 }
 
 #[test]
+fn token_of_a_tenant_is_marked_in_its_list_and_is_no_problem_of_the_operator() {
+    run(async {
+        let site = TokenWorld::start().await;
+        let tenant = site.member_of("p2").await;
+        let (holder, made) = site.token_of(&tenant, site.lasting("ci", 90)).await;
+        let time =
+            |field: &str| format!("{}Z", made[field].as_str().unwrap()).parse::<jiff::Timestamp>().unwrap();
+        assert_eq!(time("expires_at").as_second() - time("renew_at").as_second(), 14 * 86_400);
+        assert_eq!(site.token_of(&tenant, site.lasting("short", 7)).await.1["renew_at"], Value::Null);
+        site.age_tokens(80).await;
+        assert!(works(&holder).await);
+        assert_eq!(site.token_problems().await, "");
+        Ok(())
+    });
+}
+
+#[test]
 fn renewed_token_is_a_problem_if_its_client_keeps_it() {
     run(async {
         let site = TokenWorld::start().await;

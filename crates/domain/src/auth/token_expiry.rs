@@ -1,5 +1,8 @@
 //! The end of a token's lifetime: when it can be renewed, and when it is a reported problem.
 //!
+//! Each project sees the ending of its own tokens in their list. The status reports only those that are the
+//! operator's to renew.
+//!
 //! A renewal ends the problem. It returns if an old token made through the API is used more than a day after its renewal.
 //!
 //! Invariants:
@@ -60,9 +63,8 @@ pub enum Usage {
 impl EndingToken {
     fn is_reported(&self, now: Timestamp) -> bool {
         let end = self.expires_at;
-        let lifetime = end.since(self.created_at);
-        let notice = renewal_period(self.created_at, end).min(REPORTED_BEFORE);
-        let is_near = (end.minus(notice)..end.plus(REPORTED_AFTER)).contains(&now);
+        let is_near = notice_at(self.created_at, end)
+            .is_some_and(|start| (start..end.plus(REPORTED_AFTER)).contains(&now));
         let is_in_use = match self.usage {
             Usage::Static => true,
             Usage::Recorded { last_used_at, renewed_at: Some(at), successor_used_at } => {
@@ -70,11 +72,9 @@ impl EndingToken {
                     successor_used_at.is_some_and(|used| used > last_used_at.plus(CHANGE_OVER));
                 last_used_at > at.plus(CHANGE_OVER) && !has_moved_on
             }
-            Usage::Recorded { last_used_at, renewed_at: None, .. } => {
-                last_used_at >= end.minus(MAX_IDLE.min(lifetime / 2))
-            }
+            Usage::Recorded { last_used_at, renewed_at: None, .. } => last_used_at >= end.minus(MAX_IDLE),
         };
-        lifetime > MAX_SHORT_LIFETIME && is_near && is_in_use
+        is_near && is_in_use
     }
 
     fn describe(&self) -> String {
@@ -102,6 +102,12 @@ pub fn findings(tokens: &[EndingToken], now: Timestamp) -> Vec<Finding> {
             .about(subject)
     };
     groups.into_iter().map(finding).collect()
+}
+
+/// From when the holder of a token should renew it. `None` for one that is meant to end.
+pub fn notice_at(created_at: Timestamp, expires_at: Timestamp) -> Option<Timestamp> {
+    let notice = renewal_period(created_at, expires_at).min(REPORTED_BEFORE);
+    (expires_at.since(created_at) > MAX_SHORT_LIFETIME).then(|| expires_at.minus(notice))
 }
 
 /// Whether a new token may take the name of one with these times: in the last third of its lifetime, and afterwards.
@@ -167,7 +173,7 @@ mod tests {
             ("two weeks before", 90, used(75, None), 76, true),
             ("just expired", 90, used(89, None), 96, true),
             ("long expired", 90, used(89, None), 97, false),
-            ("abandoned", 90, used(44, None), 89, false),
+            ("used every 60 days", 90, used(40, None), 88, true),
             ("certificate client", 365, used(292, None), 351, true),
             ("idle for months", 365, used(270, None), 351, false),
             ("for a week", 7, used(6, None), 6, false),

@@ -82,15 +82,20 @@ struct TokenDetails {
     /// In UTC. Null if the token does not expire.
     #[serde(deserialize_with = "nullable")]
     expires_at: Option<String>,
+    /// In UTC. Missing for a token that needs no renewal.
+    renew_at: Option<String>,
 }
 
 impl TokenDetails {
-    /// By this host's clock.
     fn is_expired(&self) -> bool {
-        let end =
-            self.expires_at.as_ref().and_then(|text| format!("{text}Z").parse::<jiff::Timestamp>().ok());
-        end.is_some_and(|end| end.as_microsecond() <= Clock::system().now().micros())
+        is_past(self.expires_at.as_deref())
     }
+}
+
+/// By this host's clock.
+fn is_past(time: Option<&str>) -> bool {
+    let time = time.and_then(|text| format!("{text}Z").parse::<jiff::Timestamp>().ok());
+    time.is_some_and(|time| time.as_microsecond() <= Clock::system().now().micros())
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -292,7 +297,7 @@ fn token_table(tokens: &[Token]) -> String {
     table(&COLUMNS, &Vec::from_iter(tokens.iter().map(table_row)))
 }
 
-/// Marks an expired token, and adds the field `zones`: the number of zones that the token's rules name, or `all`.
+/// Marks a token that has expired or soon will, and adds the field `zones`: the number of zones that the token's rules name, or `all`.
 fn table_row(token: &Token) -> Value {
     let zones = match &token.details.rules {
         Some(rules) => rules.iter().map(|rule| &rule.zone_id).collect::<HashSet<_>>().len().to_string(),
@@ -300,8 +305,9 @@ fn table_row(token: &Token) -> Value {
     };
     let mut row = token.json.as_object().cloned().unwrap_or_default();
     row.insert("zones".into(), zones.into());
-    if token.details.is_expired() {
-        row.insert("expires_at".into(), format!("{}(expired)", text(&token.json, "expires_at")).into());
+    if token.details.is_expired() || is_past(token.details.renew_at.as_deref()) {
+        let mark = if token.details.is_expired() { "expired" } else { "soon" };
+        row.insert("expires_at".into(), format!("{}({mark})", text(&token.json, "expires_at")).into());
     }
     row.into()
 }

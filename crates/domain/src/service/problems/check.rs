@@ -118,7 +118,7 @@ checks! {
             "The database has gone back. `ordain db recover` lists the zones.";
         Certificates "certificates" Warning "A certificate has expired or soon will, or its file cannot be used.";
         Tokens "tokens" Warning
-            "A token in use, or a static one, expires within 14 days or has expired within 7. Tokens for a week or less are left out.";
+            "A static token, or an admin project's token in use, expires within 14 days or has expired within 7. Tokens for a week or less are left out.";
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
         Standby "standby" Warning "`[database] url` has several servers, but the last standby has been gone for a minute.";

@@ -15,10 +15,12 @@ use crate::row::Row;
 use crate::value::args;
 
 const MAX_TOKENS: u32 = 1000;
+const IS_ADMIN: &str = r#"roles LIKE '%"admin"%'"#;
 const COLUMNS: &str = "t.id, t.name, t.project_id, t.created_at, t.expires_at";
 
 /// The long-lived tokens that expire around `now`, those of each kind in the order of their expiry. Sign-in tokens,
-/// tokens that were never used and renewed static tokens are left out.
+/// tokens that were never used and renewed static tokens are left out. So are tenants' tokens: a token made through the
+/// API is the operator's only if it has the role admin, or its project has a static token with that role.
 pub async fn around(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<EndingToken>, StoreError> {
     let from = now.minus(REPORTED_AFTER);
     let until = now.plus(REPORTED_BEFORE);
@@ -32,7 +34,8 @@ pub async fn around(tx: &mut dyn Tx, now: Timestamp) -> Result<Vec<EndingToken>,
     let sql = format!(
         "SELECT {COLUMNS}, t.last_used_at, (SELECT min(n.created_at) {successors}) AS renewed_at, \
          (SELECT max(n.last_used_at) {successors}) AS successor_used_at \
-         FROM api_tokens t WHERE NOT t.is_sign_in AND t.last_used_at IS NOT NULL AND {is_near}"
+         FROM api_tokens t WHERE NOT t.is_sign_in AND t.last_used_at IS NOT NULL AND (t.{IS_ADMIN} \
+         OR t.project_id IN (SELECT s.project_id FROM static_tokens s WHERE s.{IS_ADMIN})) AND {is_near}"
     );
     for mut row in tx.rows(sql, args![from, until]).await? {
         let last_used_at = row.time("last_used_at")?;

@@ -172,7 +172,10 @@ export function tokensPage({ session, signal }) {
           [h('strong', {}, token.name), h('small', {}, 'Created ', time(token.created_at), creator(token))],
           access(token),
           token.last_used_at ? time(token.last_used_at) : 'Never',
-          token.isExpired ? badge('Expired', 'warn') : token.expires_at ? time(token.expires_at) : 'Never',
+          token.isExpired ? badge('Expired', 'warn') : [
+            token.expires_at ? time(token.expires_at) : 'Never',
+            !!token.renew_at && date(token.renew_at).getTime() <= Date.now() && [' ', badge('Expires soon', 'warn')],
+          ],
           mayRevoke && h('div', { class: 'row' },
             mayCreate && token.expires_at !== null &&
               button('Renew', () => openRenewal(token, created), { class: 'small', 'aria-label': `Renew ${token.name}`, 'data-key': `renew ${token.id}` }),
