@@ -213,7 +213,7 @@ fn declared_soa_sets_the_mailbox_and_timers() {
 fn only_the_quotas_limit_the_size_of_a_push() {
     let wire = &Wire::Codec;
     wire.run(async {
-        let rig = super::start(ordain::testing::Spec::held().over(wire), |settings| {
+        let rig = start(Spec::held().over(wire), |settings| {
             settings.central.quotas.zone_recordsets = 3100;
             settings.central.quotas.zone_records = 3100;
         })
