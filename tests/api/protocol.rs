@@ -299,7 +299,8 @@ fn oversized_body_returns_413(wire: &Wire) {
         reply.refused_saying(
             413,
             "request_too_large",
-            "Request body is too large. See [api] max_request_body_size and max_import_size.",
+            "Request body is too large. See [api] max_request_body_size and max_import_size. A change set may have \
+             24 MiB, or 1 KiB for each of [central] max_changeset_items if that is set.",
         );
         let fits = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688 - 12));
         front.request_raw("POST", "/v2/zones", &[JSON], fits).await.refused(400, "invalid_object");

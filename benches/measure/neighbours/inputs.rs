@@ -333,6 +333,10 @@ pub(super) fn all() -> Vec<Input> {
         input(Signed, "GET /v2/zones/{zone_id}/soa", 200, "a signed zone"),
         input(Signed, "GET /v2/zones/{zone_id}/ns", 200, "a signed zone"),
         input(Signed, "GET /v2/zones/{zone_id}/dnssec", 200, "a signed zone"),
+        input(Signed, "GET /api/v1/servers/localhost/zones/{zone_name}/cryptokeys", 200, "a signed zone"),
+        input(Signed, "POST /api/v1/servers/localhost/zones/{zone_name}/cryptokeys", 400, "nested JSON").body(nested),
+        input(Signed, "GET /api/v1/servers/localhost/zones/{zone_name}/cryptokeys/{zone_id}", 404, "an unknown key"),
+        input(Signed, "DELETE /api/v1/servers/localhost/zones/{zone_name}/cryptokeys/{zone_id}", 404, "an unknown key"),
         input(Signed, "POST /v2/zones/{zone_id}/dnssec/confirm", 409, "a signed zone that does not wait").says("not waiting"),
         input(Signed, "POST /v2/zones/{zone_id}/dnssec/confirm_key_loss", 409, "a signed zone").says("not held back"),
         input(Signed, "POST /v2/zones/{zone_id}/dnssec/rollover", 409, "a signed zone with new keys").says("already changing")
