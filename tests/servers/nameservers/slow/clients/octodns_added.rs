@@ -6,6 +6,7 @@ use super::powerdns::resolver;
 use super::setup::{Setup, installed};
 use crate::support::dnssec::ORIGIN;
 use crate::support::nameserver::snippet;
+use crate::support::powerdns::NAME_SERVERS;
 use crate::support::server::run;
 use crate::support::wait::until;
 
@@ -86,4 +87,54 @@ fn pushes_by_dynamic_updates() {
 fn pushes_through_the_powerdns_api() {
     let (setup, _) = Setup::with_token("project", &[ORIGIN], &(resolver::start() + SETTINGS));
     push_five_times(&setup, &[json!({"type": "ALIAS", "value": "balancer.example.net."})]);
+}
+
+#[test]
+fn pushes_3000_recordsets_and_again_after_the_rollover_of_a_child() {
+    let venv = installed("octodns_venv.sh");
+    let quotas = "central.quotas.zone_recordsets = 4000\ncentral.quotas.zone_records = 4000\n";
+    let (setup, _) = Setup::with_token("project", &[ORIGIN], &(resolver::start() + SETTINGS + quotas));
+    let ordain = |command: &str| setup.run(&setup.ordain(command));
+    let served_ds = || {
+        let lines = setup.dig("k8s.example.org DS");
+        Vec::from_iter(lines.iter().filter_map(|line| Some(line.split_once(" DS ")?.1.to_owned())))
+    };
+    setup.run("mkdir zones");
+    setup.write("octodns.yaml", &setup.recipe("octodns"));
+    ordain("zone dnssec enable example.org");
+    ordain("zone create k8s.example.org --email hostmaster@example.org");
+    ordain("zone dnssec enable k8s.example.org");
+    until("the child's DS record", || !served_ds().is_empty());
+
+    // The file has the child's records, as one from `octodns-dump` does.
+    let old = served_ds().remove(0);
+    let fields = Vec::from_iter(old.split(' '));
+    let number = |at: usize| fields[at].parse::<u16>().unwrap();
+    let ds = json!({"key_tag": number(0), "algorithm": number(1), "digest_type": number(2), "digest": fields[3..].concat()});
+    let push = |hosts: u16| {
+        let mut zone = json!({"k8s": [{"type": "DS", "value": ds}, {"type": "NS", "values": NAME_SERVERS}]});
+        for host in 1..=hosts {
+            zone[format!("host{host:04}")] = json!({"type": "A", "value": "198.51.100.1"});
+        }
+        zone.sort_all_objects();
+        setup.write("zones/example.org.yaml", &zone.to_string());
+        let sync =
+            format!("ORDAIN_TOKEN=$SECRET '{venv}/bin/octodns-sync' --config-file octodns.yaml --doit 2>&1");
+        let plan = setup.run(&sync);
+        until("the last host", || !setup.dig(&format!("host{hosts}.example.org A")).is_empty());
+        plan
+    };
+    push(3000);
+
+    ordain("zone dnssec rollover k8s.example.org");
+    until("the new DS record alone", || !served_ds().is_empty() && !served_ds().contains(&old));
+    let new = served_ds();
+    push(3001);
+    assert_eq!(served_ds(), new);
+
+    setup.write(
+        "octodns.yaml",
+        &(setup.recipe("octodns") + &snippet("../update-clients", "octodns-added").unwrap()),
+    );
+    assert!(push(3001).contains(UNCHANGED));
 }
