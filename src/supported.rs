@@ -112,7 +112,7 @@ pub mod domain {
 pub mod remote {
     /// An HTTP client.
     pub mod http {
-        pub use ordain_remote::http::{HttpClient, HttpError, HttpRequest, HttpResponse, TrustError};
+        pub use ordain_net::http::{HttpClient, HttpError, HttpRequest, HttpResponse, TrustError};
     }
 }
 

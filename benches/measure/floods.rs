@@ -180,7 +180,7 @@ impl Site {
 
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).unwrap();
-        let config = ClientConfig::builder_with_provider(ordain_runtime::tls::provider());
+        let config = ClientConfig::builder_with_provider(ordain_net::tls::provider());
         let config = config.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
         let dns = (Ipv4Addr::LOCALHOST, server.dns().port).into();
         Self { server, dns, tls, https, quic, client: config.with_no_client_auth(), other }

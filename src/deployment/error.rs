@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use ordain_config::files::policy_file::PolicyFileError;
 use ordain_config::files::pool_file::PoolFileError;
 use ordain_domain::auth::policy::PolicyError;
-use ordain_remote::http::TrustError;
+use ordain_net::http::TrustError;
 use ordain_store::StoreError;
 use thiserror::Error;
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use ordain_domain::error_chain::format_chain;
+use ordain_net::error_chain::format_chain;
 use ordain_runtime::health::Condition;
 use ordain_runtime::sync::backoff::{Backoff, jitter};
 

@@ -15,7 +15,7 @@ use ordain_domain::auth::policy::{Decision, Target};
 use ordain_domain::ids::{ProjectId, StaticTokenId};
 use ordain_domain::service::instances::conditions;
 use ordain_domain::service::problems::fault_kinds;
-use ordain_remote::http::Token;
+use ordain_net::http::Token;
 use ordain_runtime::sync::fair_limit::Permit;
 use tokio::time::Instant;
 

@@ -38,8 +38,7 @@ impl ApiServer {
         drain: Duration,
         certificate: Arc<dyn ResolvesServerCert>,
     ) -> io::Result<Self> {
-        let acceptor =
-            TlsAcceptor::from(ordain_runtime::tls::server(certificate, &[b"http/1.1", b"http/1.0"])?);
+        let acceptor = TlsAcceptor::from(ordain_net::tls::server(certificate, &[b"http/1.1", b"http/1.0"])?);
         let (keep_alive, client_timeout) = (api.settings.keep_alive, api.settings.client_timeout);
         let connections = Arc::new(Connections::new(keep_alive + client_timeout, Arc::clone(&api.counters)));
         let mut server = Server::build()

@@ -1,20 +1,22 @@
 //! Conveniences that take names as text and give typed results: lists, lookups by name, imports and statuses.
 
+use std::net::SocketAddr;
+
 use std::time::Duration;
 
 use ordain_domain::dns::record_type;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::client::parse;
-use super::nameserver_socket::answer_resolver;
-use super::net::question;
 use super::queries::NotServed;
 use super::{
     ApiClient, Failure, FakeServer, Method, Name, RecordType, RecordsetView, ResponseCode, Status, World,
     WorldError, ZoneView,
 };
+use crate::deployment::mdns_handle::question;
+use crate::dns::fake_server::socket::answer_resolver;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
 const IMPORT_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -137,6 +139,18 @@ impl World {
 }
 
 impl FakeServer {
+    /// Where this server answers over UDP and TCP. It serves its own copy of each zone, so a resolver sees the effect of
+    /// [`Self::lag`] and [`Self::behave`].
+    ///
+    /// # Panics
+    /// Unless the world is in [real time](super::Spec::real_time).
+    #[must_use]
+    #[track_caller]
+    #[expect(clippy::expect_used, reason = "a panic fails the test")]
+    pub fn addr(&self) -> SocketAddr {
+        *self.address.get().expect("addr needs a world with Spec::real_time")
+    }
+
     /// Returns the sorted record data that the server holds at exactly this name, in the closest of its zones.
     ///
     /// # Errors

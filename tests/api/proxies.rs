@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use ordain::testing::{Spec, World, run};
-use ordain_remote::http::{HttpClient, HttpRequest, ProxyError};
+use ordain_net::http::{HttpClient, HttpRequest, ProxyError};
 
 use crate::support::client::Client as _;
 

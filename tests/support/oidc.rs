@@ -48,7 +48,7 @@ impl Provider {
         let tls = certificates.map(|folder| {
             let chain = vec![CertificateDer::from_pem_file(folder.join("cert.pem")).unwrap()];
             let key = PrivateKeyDer::from_pem_file(folder.join("key.pem")).unwrap();
-            let builder = ServerConfig::builder_with_provider(ordain_runtime::tls::provider());
+            let builder = ServerConfig::builder_with_provider(ordain_net::tls::provider());
             let builder = builder.with_safe_default_protocol_versions().unwrap();
             Arc::new(builder.with_no_client_auth().with_single_cert(chain, key).unwrap())
         });

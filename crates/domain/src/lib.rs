@@ -6,7 +6,6 @@
 pub mod auth;
 pub mod dns;
 pub mod dnssec;
-pub mod error_chain;
 pub mod ids;
 mod json_schema;
 pub mod page;

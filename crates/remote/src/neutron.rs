@@ -19,7 +19,7 @@ use serde::Deserialize;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
+use ordain_net::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
 
 /// Neutron's service type in the catalogue.
 const SERVICE_TYPE: &str = "network";

@@ -23,9 +23,9 @@ use ordain_runtime::clock::Clock;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::http::{HttpClient, HttpRequest, HttpResponse, TrustError};
-use super::proxy::Proxies;
-use super::tls::{ClientTls, Pem};
+use ordain_net::http::{HttpClient, HttpRequest, HttpResponse, TrustError};
+use ordain_net::proxy::Proxies;
+use ordain_net::tls::{ClientTls, Pem};
 
 const MAX_RESPONSE_BYTES: usize = 1024 * 1024;
 const MAX_DESCRIPTION_CHARS: usize = 600;

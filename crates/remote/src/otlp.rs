@@ -16,7 +16,7 @@ use ordain_runtime::health::Condition;
 use ordain_runtime::telemetry::traces::SpanQueue;
 use tokio_util::sync::CancellationToken;
 
-use super::http::{HttpClient, HttpRequest};
+use ordain_net::http::{HttpClient, HttpRequest};
 
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_BATCH_SIZE: usize = 512;

@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::http::{HttpClient, HttpError, HttpRequest, TrustError, encoded};
+use ordain_net::http::{HttpClient, HttpError, HttpRequest, TrustError, encoded};
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use ordain_config::{AuthStrategy, CoordinatorKind, Settings};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
+use ordain_net::tls;
 use ordain_runtime::clock::Clock;
-use ordain_runtime::tls;
 use x509_cert::der::Decode as _;
 
 use super::Report;

@@ -16,7 +16,7 @@ use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::service::problems::own_host::{self, DnsState, ProcessState};
 use ordain_domain::service::problems::units;
-use ordain_remote::http::{HttpClient, HttpRequest};
+use ordain_net::http::{HttpClient, HttpRequest};
 use ordain_runtime::clock::Clock;
 use ordain_runtime::health::STARTING;
 use serde::Deserialize;

@@ -25,7 +25,7 @@ use ordain_domain::auth::identity::Identity;
 use ordain_domain::auth::static_token::SecretToken;
 use ordain_domain::ids::{ProjectId, StaticTokenId};
 use ordain_domain::service::problems::fault_kinds;
-use ordain_remote::http::{Token, TrustError};
+use ordain_net::http::{Token, TrustError};
 use ordain_remote::keystone::Keystone;
 use ordain_runtime::clock::Clock;
 use ordain_runtime::sync::spawn::SpawnBoxed as _;

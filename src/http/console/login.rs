@@ -13,7 +13,7 @@ use ordain_domain::auth::identity::Identity;
 use ordain_domain::auth::static_token::SecretToken;
 use ordain_domain::ids::RequestId;
 use ordain_domain::service::problems::fault_kinds;
-use ordain_remote::http::Token;
+use ordain_net::http::Token;
 use ordain_remote::keystone::{Keystone, KeystoneError, UserLogin};
 use ordain_runtime::sync::fair_limit::{self, FairLimit, Permit};
 use schemars::JsonSchema;

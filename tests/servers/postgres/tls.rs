@@ -58,7 +58,7 @@ async fn direct_tls(
     [certificate, key]: [&Path; 2],
     version: &'static SupportedProtocolVersion,
 ) -> SocketAddr {
-    let provider = ordain_runtime::tls::provider();
+    let provider = ordain_net::tls::provider();
     let key = provider.key_provider.load_private_key(PrivateKeyDer::from_pem_file(key).unwrap()).unwrap();
     let identity = CertifiedKey::new(vec![CertificateDer::from_pem_file(certificate).unwrap()], key);
     let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[version]).unwrap();

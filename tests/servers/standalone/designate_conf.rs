@@ -129,7 +129,7 @@ async fn keystone_gets_the_client_certificate() {
     let (folder, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
     let (at, address) = (|name: &str| folder.path().join(name), listener.local_addr().unwrap());
     certificates(folder.path(), address);
-    let provider = ordain_runtime::tls::provider();
+    let provider = ordain_net::tls::provider();
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(at("ca.pem")).unwrap()).unwrap();
     let verifier =

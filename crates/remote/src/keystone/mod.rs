@@ -25,8 +25,8 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 pub use self::user::UserLogin;
-use super::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
-use super::tls::{ClientTls, Pem};
+use ordain_net::http::{HttpClient, HttpError, HttpRequest, HttpResponse, Token, TrustError, encoded};
+use ordain_net::tls::{ClientTls, Pem};
 
 const AUTH_TOKEN: HeaderName = HeaderName::from_static("x-auth-token");
 /// Declares support for access rules. Without it, Keystone rejects tokens that have any.

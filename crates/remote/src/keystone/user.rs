@@ -4,7 +4,7 @@ use hyper::{Method, StatusCode};
 use serde_json::json;
 
 use super::{Keystone, KeystoneError, SUBJECT_TOKEN};
-use crate::http::{HttpRequest, Token};
+use ordain_net::http::{HttpRequest, Token};
 
 /// A user's credentials and project, all by name. Not `Debug`, so that it cannot be logged.
 #[expect(missing_debug_implementations, reason = "it holds a password")]

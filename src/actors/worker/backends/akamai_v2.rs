@@ -14,7 +14,7 @@ use ordain_config::Password;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::pool::Target;
 use ordain_domain::pool::ownership::Evidence;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use ordain_runtime::clock::Clock;
 use ring::{digest, hmac};
 use serde::Deserialize;

@@ -15,7 +15,7 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::pool::Target;
 use ordain_domain::service::deposit::{Change, Page};
 use ordain_domain::time::Timestamp;
-use ordain_remote::http::{ProxyError, encoded};
+use ordain_net::http::{ProxyError, encoded};
 use ordain_remote::keystone::{Keystone, KeystoneError};
 use ordain_runtime::clock::Clock;
 use serde::Deserialize;

@@ -11,7 +11,7 @@ use ordain_config::Password;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::pool::Target;
 use ordain_domain::pool::ownership::Evidence;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;

@@ -16,7 +16,7 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::pool::options::{CA_PEM, CERT_PEM, KEY_PEM};
 use ordain_domain::pool::ownership::DEFAULT_NSD_PATTERN;
 use ordain_domain::pool::{NSD_CONTROL_PORT, Target};
-use ordain_remote::tls::{ClientTls, Pem};
+use ordain_net::tls::{ClientTls, Pem};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

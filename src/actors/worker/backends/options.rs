@@ -12,7 +12,7 @@ use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::pool::Target;
 pub(super) use ordain_domain::pool::boolean;
 use ordain_domain::pool::options::NO_CA_FILE;
-use ordain_remote::tls::Pem;
+use ordain_net::tls::Pem;
 
 use super::BackendError;
 

@@ -10,7 +10,7 @@ use ordain::internal::deployment::open_store;
 use ordain::internal::dns::client::{PollAnswer, SocketExchange, poll_serial};
 use ordain_config::Settings;
 use ordain_domain::dns::name::Name;
-use ordain_remote::http::{HttpClient, HttpRequest, Token};
+use ordain_net::http::{HttpClient, HttpRequest, Token};
 use tokio::time::{Instant, sleep};
 
 use super::copies::live_zones;

@@ -45,7 +45,7 @@ impl Server {
     ) -> Result<Self, BindError> {
         let mut server = Self::new();
         let admissions = Admissions::new(limits.connections);
-        let config = |alpn: &[u8]| ordain_runtime::tls::server(Arc::clone(certificate), &[alpn]);
+        let config = |alpn: &[u8]| ordain_net::tls::server(Arc::clone(certificate), &[alpn]);
         let acceptor = |address, only_v6, protocol| {
             let listener = listen_tcp(address, only_v6)?;
             let (responder, admissions) = (Arc::clone(responder), admissions.clone());

@@ -33,7 +33,7 @@ impl Site {
         let server = Server::bind_encrypted(listen, &certificate, &responder([small()], InMemory), limits);
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).unwrap();
-        let client = ClientConfig::builder_with_provider(ordain_runtime::tls::provider());
+        let client = ClientConfig::builder_with_provider(ordain_net::tls::provider());
         let client = client.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
         Self { server: server.unwrap(), client: client.with_no_client_auth() }
     }

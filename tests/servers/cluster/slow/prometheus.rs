@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

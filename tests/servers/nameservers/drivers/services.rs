@@ -10,7 +10,7 @@ use hickory_proto::rr::RecordType;
 use ordain::actors::worker::backends::{Backend, ZoneSpec};
 use ordain_domain::dns::name::Name;
 use ordain_domain::ids::ZoneId;
-use ordain_remote::http::{HttpClient, HttpRequest};
+use ordain_net::http::{HttpClient, HttpRequest};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

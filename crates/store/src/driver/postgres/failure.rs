@@ -5,7 +5,7 @@
 //! - The error's DETAIL field is omitted because it may contain values.
 
 use deadpool_postgres::{PoolError, TimeoutType};
-use ordain_domain::error_chain::format_chain;
+use ordain_net::error_chain::format_chain;
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, SqlState};
 

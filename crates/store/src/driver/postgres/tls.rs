@@ -6,8 +6,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use ordain_runtime::tls;
-use ordain_runtime::tls::any_version::{self, verify_tls12_signature, verify_tls13_signature};
+use ordain_net::tls;
+use ordain_net::tls::any_version::{self, verify_tls12_signature, verify_tls13_signature};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;

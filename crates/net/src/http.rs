@@ -18,8 +18,9 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use ordain_domain::error_chain::format_chain;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::error_chain::format_chain;
 use super::proxy::{Connector, Proxies, is_https};
 pub use super::proxy_error::ProxyError;
 use super::tls::{ClientTls, Pem};
@@ -195,7 +196,8 @@ impl HttpClient {
 /// Percent-encodes a path segment or query value (RFC 3986, section 2).
 #[must_use]
 pub fn encoded(text: &str) -> String {
-    ordain_domain::url::encode(text).to_string()
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// Includes the source chain, because hyper's top-level errors omit the cause.

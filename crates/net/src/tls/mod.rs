@@ -1,6 +1,7 @@
 //! What all TLS clients and servers share: ring as the crypto provider, and the reading of certificates.
 
 pub mod any_version;
+mod client;
 
 use std::io;
 use std::path::Path;
@@ -13,6 +14,8 @@ use rustls::server::ResolvesServerCert;
 use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion, WantsVerifier,
 };
+
+pub use self::client::{ClientTls, Pem};
 
 #[expect(
     deprecated,
