@@ -4,7 +4,7 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use ordain_domain::tenancy::quota::Resource;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

@@ -6,12 +6,12 @@ use anyhow::Context as _;
 use clap::Args;
 use hyper::StatusCode;
 use ordain::internal::deployment::status::Status;
-use ordain_remote::http::{HttpError, ProxyError};
+use ordain_net::http::{HttpError, ProxyError};
 
-use super::Connection;
 use super::api::refusal::Refusal;
 use super::api::reply::Unread;
 use super::output::text;
+use super::{Connection, Projects};
 
 const TIMEOUT_SECONDS: u32 = 40;
 
@@ -38,9 +38,10 @@ impl OverApi {
     pub(in crate::cli) async fn read(self, url: String) -> anyhow::Result<Status> {
         let Self { token, token_file, ca_file, .. } = self;
         let (url, timeout) = (Some(url), TIMEOUT_SECONDS);
-        let client =
-            Connection { url, token, token_file, ca_file, timeout, json: false, project_header: None }
-                .client()?;
+        let connection =
+            Connection { url, token, token_file, ca_file, timeout, json: false, projects: Projects::Own };
+        // A failure is what the status is to report.
+        let client = connection.client_with(|options| options.retries(0))?;
         let replies = tokio::try_join!(
             client.get::<Unread>("/status/findings"),
             client.get::<Unread>("/status/propagation")

@@ -6,6 +6,7 @@ mod api_tls;
 mod api_tokens;
 mod backup;
 mod client;
+mod client_crate;
 mod closed_defaults;
 mod command_line;
 mod dead_aliases;

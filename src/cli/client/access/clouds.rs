@@ -3,12 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use hyper::Method;
-use ordain_remote::http::HttpRequest;
+use ordain_client::Request;
 use serde_json::{Value, json};
 
-use crate::cli::client::api::address;
-use crate::cli::client::{Client, parse};
+use crate::cli::client::Client;
 
 pub(in crate::cli::client) struct Cloud {
     auth_url: String,
@@ -21,12 +19,9 @@ impl Cloud {
         client: &Client,
         ca_file: Option<&Path>,
     ) -> anyhow::Result<Self> {
-        let url = format!("{}/identity/v3", address::base_of(&client.base));
-        let request = HttpRequest { method: Method::GET, url: url.clone(), ..HttpRequest::default() };
-        let sent = client.http.send(request).await;
-        let response = sent.map_err(|error| address::no_answer(error, &client.base, client.is_url_given))?;
-        let version =
-            parse(response).map_err(|error| anyhow::anyhow!("clients cannot sign in at {url}: {error}"))?;
+        let url = format!("{}/identity/v3", client.api.url());
+        let version = client.explain(client.api.call::<Value>(&Request::get("/identity/v3")).await);
+        let version = version.with_context(|| format!("clients cannot sign in at {url}"))?;
         let link = version.pointer("/version/links/0/href").and_then(Value::as_str);
         let auth_url =
             link.with_context(|| format!("{url} is not a version document"))?.trim_end_matches('/');

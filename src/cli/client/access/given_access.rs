@@ -37,13 +37,13 @@ pub(in crate::cli::client) async fn warnings(client: &Client, projects: &[&str])
 async fn find(client: &Client, projects: &[&str]) -> anyhow::Result<Vec<String>> {
     let is_own = |project: Option<&str>| project.is_some_and(|project| projects.contains(&project));
     let mut found = Vec::new();
-    for zone in client.list::<Zone>("/zones", &[], ("zones", "id")).await? {
+    for zone in client.list::<Zone>("/zones", &[], "zones").await? {
         if zone.shared && is_own(zone.project_id.as_deref()) {
             found.push(format!("{} is still shared; check /v2/zones/{}/shares", zone.name, zone.id));
         }
     }
     let active = [("status", Some("ACTIVE"))];
-    for offer in client.list::<Offer>(OFFERS, &active, ("transfer_requests", "id")).await? {
+    for offer in client.list::<Offer>(OFFERS, &active, "transfer_requests").await? {
         if is_own(offer.project_id.as_deref()) {
             found.push(format!("{} is still offered; check /v2{OFFERS}/{}", offer.zone_name, offer.id));
         }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use hyper::Method;
-use hyper::header::HeaderValue;
+use ordain_client::{IssuedToken, TokenRule};
 use ordain_domain::dns::name::Name;
 use ordain_domain::ids::StaticTokenId;
 use ordain_domain::zone::update::key::Grant;
@@ -21,7 +21,7 @@ use super::{creator, given_access};
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{Session, Zone};
 use crate::cli::client::output::{Column, fields, printable, table, text};
-use crate::cli::client::{Client, Connection, SUDO_PROJECT, names, path};
+use crate::cli::client::{Client, Connection, Projects, names, path};
 
 const COLUMNS: [Column; 9] = [
     ("NAME", "name"),
@@ -78,7 +78,7 @@ type Token = Reply<Credential<TokenDetails>>;
 struct TokenDetails {
     /// Null if the token covers all zones of its project.
     #[serde(deserialize_with = "nullable")]
-    rules: Option<Vec<Rule>>,
+    rules: Option<Vec<TokenRule>>,
     /// In UTC. Null if the token does not expire.
     #[serde(deserialize_with = "nullable")]
     expires_at: Option<String>,
@@ -98,26 +98,6 @@ fn is_past(time: Option<&str>) -> bool {
     time.is_some_and(|time| time.as_microsecond() <= Clock::system().now().micros())
 }
 
-#[derive(Debug, Clone, Deserialize)]
-struct Rule {
-    zone_id: String,
-    /// Null allows all names.
-    #[serde(deserialize_with = "nullable")]
-    names: Option<Vec<String>>,
-    /// Null allows all types.
-    #[serde(deserialize_with = "nullable")]
-    types: Option<Vec<String>>,
-}
-
-#[derive(Deserialize)]
-struct NewToken {
-    #[serde(rename = "token")]
-    secret: String,
-    /// Missing if there are none.
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
 impl Connection {
     /// Whether an option asks for what only the API provides.
     pub(in crate::cli) const fn wants_json(&self) -> bool {
@@ -135,9 +115,7 @@ impl Connection {
         let Restrictions { zones, names, types, read_only, networks } = restrictions;
         let types = if read_only { Some(Vec::new()) } else { types };
         let types = types.map(|all| Vec::from_iter(all.iter().map(|kind| kind.to_uppercase())));
-        let project =
-            project.map(HeaderValue::try_from).transpose().context("--project has invalid characters")?;
-        self.project_header = project.map(|id| (SUDO_PROJECT, id));
+        self.projects = project.map_or(Projects::Own, Projects::Other);
         let ca_file = self.ca_file.clone();
         self.run(async |client| {
             let cloud =
@@ -159,7 +137,7 @@ impl Connection {
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
             body.insert("networks".into(), json!(networks));
-            let token = client.call::<NewToken>(Method::POST, "/tokens", Some(body.into())).await?;
+            let token = client.call::<IssuedToken>(Method::POST, "/tokens", Some(body.into())).await?;
             for warning in &token.warnings {
                 crate::cli::warn(printable(warning));
             }
@@ -253,7 +231,7 @@ impl Selection {
     }
 
     async fn of_all_users(&self, client: &Client) -> anyhow::Result<Vec<Token>> {
-        client.list("/tokens", &[("kind", self.sign_ins.then_some("sign_in"))], ("tokens", "id")).await
+        client.list("/tokens", &[("kind", self.sign_ins.then_some("sign_in"))], "tokens").await
     }
 
     /// Finds a token by its name or id. After a renewal, the name means the new token once the old one has expired.
@@ -313,7 +291,7 @@ fn table_row(token: &Token) -> Value {
 }
 
 /// A rule in words, with its zone's name.
-async fn describe(client: &Client, rule: &Rule) -> anyhow::Result<String> {
+async fn describe(client: &Client, rule: &TokenRule) -> anyhow::Result<String> {
     let zone = match client.get_if_found::<Zone>(&path("/zones", &rule.zone_id)).await? {
         Some(zone) => zone.name.clone(),
         None => format!("{}, which is gone", rule.zone_id),

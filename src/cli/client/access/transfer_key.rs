@@ -4,14 +4,17 @@ use anyhow::{bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
-use hyper::{Method, StatusCode};
+use hyper::Method;
+use ordain_client::ZoneKind;
 use ordain_domain::dns::name::Name;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::update_key::KeyWithSecret;
+use crate::cli::client::api::refusal::Refusal;
+use crate::cli::client::api::reply::Unread;
 use crate::cli::client::api::reply::nullable;
-use crate::cli::client::{ALL_PROJECTS, Client, Connection, absolute, path};
+use crate::cli::client::{Client, Connection, absolute, path};
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum TransferKeyRequest {
@@ -62,7 +65,7 @@ impl TransferKeyRequest {
                 );
                 let zone = client.zone(&zone).await?;
                 ensure!(
-                    zone.kind == "PRIMARY",
+                    zone.kind == ZoneKind::Primary,
                     "only a primary zone can get a transfer key: a secondary zone would use it towards its masters"
                 );
                 let body = json!({
@@ -78,7 +81,7 @@ impl TransferKeyRequest {
             Self::Delete { zone, name, all_projects, api } => api.covering(all_projects).run(async |client| {
                 let id = client.zone(&zone).await?.id.clone();
                 let filters = [("scope", Some("ZONE"))];
-                let keys = client.list::<TsigKey>("/tsigkeys", &filters, ("tsigkeys", "id")).await?;
+                let keys = client.list::<TsigKey>("/tsigkeys", &filters, "tsigkeys").await?;
                 for key in keys.iter().filter(|key| absolute(&key.name).eq_ignore_ascii_case(&absolute(&name))) {
                     // The key of a deleted zone stays, and blocks its name.
                     if let Some(own) = &key.resource_id
@@ -95,6 +98,9 @@ impl TransferKeyRequest {
 
 /// Asks for the zone in all projects, because the API also answers 404 for another project's zone.
 async fn is_deleted(client: &Client, zone_id: &str) -> anyhow::Result<bool> {
-    let response = client.send(Method::GET, &path("/zones", zone_id), Some(ALL_PROJECTS), None).await?;
-    Ok(response.status == StatusCode::NOT_FOUND)
+    let anywhere = Client { api: client.api.for_all_projects(), ..client.clone() };
+    match anywhere.get_if_found::<Unread>(&path("/zones", zone_id)).await {
+        Err(error) if error.is::<Refusal>() => Ok(false),
+        found => Ok(found?.is_none()),
+    }
 }

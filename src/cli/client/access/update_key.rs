@@ -16,6 +16,7 @@ use super::creator;
 use super::creator::Credential;
 use super::tsig_file::TsigFile;
 use crate::cli::client::api::reply::{Reply, Unread};
+use crate::cli::client::api::resources::HasPath as _;
 use crate::cli::client::output::{Column, fields, printable, table};
 use crate::cli::client::{Client, Connection, absolute, path};
 
@@ -218,12 +219,12 @@ async fn keys_of(
 }
 
 /// The keys of all zones, with those that an undelete would bring back.
-async fn kept_keys<T: DeserializeOwned>(
+async fn kept_keys<T: DeserializeOwned + Send + 'static>(
     client: &Client,
     sort_key: Option<&str>,
 ) -> anyhow::Result<Vec<Reply<T>>> {
     let filters = [("sort_key", sort_key), ("deleted_zones", Some("true"))];
-    client.list("/update_keys", &filters, ("update_keys", "id")).await
+    client.list("/update_keys", &filters, "update_keys").await
 }
 
 fn key_table(zone: Option<&str>, keys: &[UpdateKey]) -> String {
@@ -237,7 +238,7 @@ async fn collection(client: &Client, zone: &str) -> anyhow::Result<String> {
 }
 
 async fn list(client: &Client, collection: &str) -> anyhow::Result<Vec<UpdateKey>> {
-    client.list(collection, &[("sort_key", Some("name"))], ("update_keys", "id")).await
+    client.list(collection, &[("sort_key", Some("name"))], "update_keys").await
 }
 
 /// Finds a key by its name or id. Returns the path of the zone's keys, and the key.

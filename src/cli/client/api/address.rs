@@ -4,20 +4,12 @@ use std::path::PathBuf;
 
 use ordain_config::designate::Needs;
 use ordain_config::load::Sources;
-use ordain_remote::http::HttpError;
+use ordain_net::http::HttpError;
 
 use crate::cli::default_files;
 use crate::cli::init::from_here;
 
 pub(in crate::cli::client) const DEFAULT_URL: &str = "http://127.0.0.1:9001";
-
-/// The API's root, also for the URL of `/v2` or of a page of the console.
-pub(in crate::cli::client) fn base_of(url: &str) -> &str {
-    let url = url.split_once('#').map_or(url, |(page, _fragment)| page).trim_end_matches('/');
-    let root = url.strip_suffix("/v2").or_else(|| url.strip_suffix("/console"));
-    // In `http://console`, the suffix is the host.
-    root.filter(|root| !root.ends_with(":/")).unwrap_or(url)
-}
 
 /// The URL and the certificate file of this host's server, if its configuration is readable and turns on TLS.
 ///
@@ -31,7 +23,7 @@ pub(in crate::cli::client) fn of_local_tls_server() -> Option<(String, PathBuf)>
 }
 
 /// Adds the address to a failed request's error, and what to set if the address may be the cause.
-pub(in crate::cli::client) fn no_answer(error: HttpError, base: &str, is_given: bool) -> anyhow::Error {
+pub(super) fn no_answer(error: HttpError, base: &str, is_given: bool) -> anyhow::Error {
     // This is how hyper reads the alert with which a TLS listener refuses plain HTTP.
     let advice = if base.starts_with("http:") && error.to_string().contains("invalid HTTP version") {
         "; if the API uses TLS, set ORDAIN_URL or --url to https://NAME:PORT, with a name from its certificate"

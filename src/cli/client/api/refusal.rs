@@ -1,62 +1,60 @@
-//! An error response of the API.
+//! The client's errors, as a command words them.
 //!
-//! The body has no type, because a proxy may send anything. If a field is missing, the request has still failed and
-//! only the explanation is shorter.
+//! Invariant: the server's text reaches the terminal without control characters.
 
 use std::fmt;
+use std::ops::Deref;
 
-use hyper::StatusCode;
-use serde_json::Value;
+use ordain_client::{ApiError, Error, StatusCode};
 
-use crate::cli::client::output::{items, printable, text};
+use super::address::no_answer;
+use crate::cli::client::output::printable;
 
-/// The errors of a change set's item whose recordset another writer has changed, created or deleted.
-const CONFLICTS: [&str; 3] = ["version_mismatch", "duplicate_recordset", "recordset_not_found"];
-
+/// An error response of the API.
 #[derive(Debug)]
-pub(in crate::cli::client) struct Refusal {
-    pub(in crate::cli::client) status: StatusCode,
-    /// Null if it is not JSON.
-    pub(in crate::cli::client) body: Value,
+pub(in crate::cli::client) struct Refusal(ApiError);
+
+/// A successful response whose JSON lacks a field, or has one of another type.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(in crate::cli::client) struct UnexpectedReply(String);
+
+/// Gives each kind of error that a command decides by a type of its own.
+pub(in crate::cli::client) fn explain(error: Error, is_url_given: bool) -> anyhow::Error {
+    match error {
+        Error::Api(refusal) => Refusal(refusal).into(),
+        Error::Proxy(proxy) => proxy.into(),
+        Error::NoAnswer { url, cause } => no_answer(cause, &url, is_url_given),
+        Error::Unexpected { .. } => UnexpectedReply(printable(&error.to_string())).into(),
+        _ => anyhow::Error::msg(printable(&error.to_string())),
+    }
 }
 
-impl Refusal {
-    /// The errors of single fields or items.
-    pub(in crate::cli::client) fn details(&self) -> &[Value] {
-        items(&self.body, "errors/errors")
-    }
-
-    /// True if a change set failed only because its recordsets are not as they were read.
-    pub(in crate::cli::client) fn is_conflict(&self) -> bool {
-        let is_conflict = |detail| CONFLICTS.contains(&text(detail, "validator").as_str());
-        !self.details().is_empty() && self.details().iter().all(is_conflict)
-    }
+/// True if a change set failed only because its recordsets are not as they were read.
+pub(in crate::cli::client) fn is_conflict(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.is_conflict())
 }
 
-/// The message of an error, without the Python exception that Designate's routes name.
-fn message(error: &Value) -> String {
-    let whole = text(error, "message");
-    let rest = whole.strip_prefix("Provided object is not valid. Got ");
-    rest.and_then(|rest| rest.split_once(" error with message "))
-        .map_or(whole.as_str(), |(_, cause)| cause)
-        .to_owned()
+impl Deref for Refusal {
+    type Target = ApiError;
+
+    fn deref(&self) -> &ApiError {
+        &self.0
+    }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Users do not see that a command sends a change set, so this error type would only confuse them.
-        let kind = Some(text(&self.body, "type")).filter(|kind| kind != "invalid_changeset");
         let mut parts = vec![self.status.to_string()];
         // The message of this type names a header, which users of the command do not set.
-        if kind.as_deref() != Some("unauthorized") {
-            parts.extend(kind);
-            parts.extend(self.details().is_empty().then(|| message(&self.body)));
+        if self.kind() != "unauthorized" {
+            // Users do not see that a command sends a change set, so that error type would only confuse them.
+            let kind = Some(self.kind()).filter(|kind| !matches!(*kind, "" | "invalid_changeset"));
+            parts.extend(kind.into_iter().chain(self.messages()).map(str::to_owned));
         }
-        parts.extend(self.details().iter().map(message));
         if self.status == StatusCode::UNAUTHORIZED {
             parts.push(String::from("pass a valid --token or set ORDAIN_TOKEN"));
         }
-        parts.retain(|part| !part.is_empty());
         f.write_str(&printable(&parts.join(": ")))
     }
 }

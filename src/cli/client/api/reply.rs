@@ -6,15 +6,11 @@
 //! - `--json` and the tables print the JSON as the server sent it, with the fields that the types do not know.
 
 use std::borrow::Borrow;
-use std::fmt;
 use std::ops::Deref;
 
-use hyper::Method;
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
-
-use crate::cli::client::output::printable;
 
 /// A reply, or a resource within one. It dereferences to its typed fields.
 #[derive(Debug, Clone)]
@@ -26,21 +22,6 @@ pub(in crate::cli::client) struct Reply<T> {
 
 /// The type of a reply that a command only prints or drops.
 pub(in crate::cli::client) type Unread = IgnoredAny;
-
-impl<T: DeserializeOwned> Reply<T> {
-    fn new(json: Value) -> serde_json::Result<Self> {
-        Ok(Self { fields: T::deserialize(&json)?, json })
-    }
-
-    /// Reads the JSON that the server sent for this request.
-    pub(in crate::cli::client) fn read(
-        method: &Method,
-        path: &str,
-        json: Value,
-    ) -> Result<Self, UnexpectedReply> {
-        Self::new(json).map_err(|cause| UnexpectedReply::new(method, path, cause))
-    }
-}
 
 impl<T> Deref for Reply<T> {
     type Target = T;
@@ -64,7 +45,8 @@ impl<T> Serialize for Reply<T> {
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Reply<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::new(Value::deserialize(deserializer)?).map_err(D::Error::custom)
+        let json = Value::deserialize(deserializer)?;
+        Ok(Self { fields: T::deserialize(&json).map_err(D::Error::custom)?, json })
     }
 }
 
@@ -76,30 +58,3 @@ where
 {
     Option::deserialize(deserializer)
 }
-
-/// A successful response whose JSON lacks a field, or has one of another type.
-#[derive(Debug)]
-pub(in crate::cli::client) struct UnexpectedReply {
-    request: String,
-    cause: serde_json::Error,
-}
-
-impl UnexpectedReply {
-    fn new(method: &Method, path: &str, cause: serde_json::Error) -> Self {
-        let path = path.split_once('?').map_or(path, |(path, _query)| path);
-        Self { request: format!("{method} /v2{path}"), cause }
-    }
-
-    /// The error for a field whose name is known only at run time, so that no type can require it.
-    pub(in crate::cli::client) fn missing(method: &Method, path: &str, field: &'static str) -> Self {
-        Self::new(method, path, serde_json::Error::missing_field(field))
-    }
-}
-
-impl fmt::Display for UnexpectedReply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "unexpected answer to {}: {}", self.request, printable(&self.cause.to_string()))
-    }
-}
-
-impl std::error::Error for UnexpectedReply {}

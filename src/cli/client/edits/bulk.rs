@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use ordain_client::{Action, ZoneKind};
 use ordain_domain::dns::zonefile::decode;
 use ordain_domain::zone::edit_id::EditId;
 use ordain_domain::zone::file_plan::edits::snippet::Role;
@@ -111,11 +112,13 @@ impl Find {
         self.api.run(async |client| {
             let search = async |zone: Option<String>| {
                 let filters = [("value", Some(self.value.as_str())), ("zone_id", zone.as_deref())];
-                client.list_by_marker::<Unread>("/record_matches", &filters, "matches", usize::MAX).await
+                client
+                    .read_beyond(client.listing::<Unread>("/record_matches", &filters, "matches"), usize::MAX)
+                    .await
             };
             let mut found = if self.zones.is_empty() {
                 // The search of the project's recordsets misses what other projects own in a shared zone.
-                let mut shared = client.list::<Zone>("/zones", &[], ("zones", "id")).await?;
+                let mut shared = client.list::<Zone>("/zones", &[], "zones").await?;
                 shared.retain(|zone| zone.json.get("shared") == Some(&Value::Bool(true)));
                 let ids: BTreeSet<String> = shared.iter().map(|zone| zone.id.clone()).collect();
                 let mut found = search(None).await?;
@@ -190,8 +193,9 @@ fn undo_edit(id: EditId, consent: Consent, Changing { wait, api }: Changing) -> 
     let id = id.to_string();
     api.run(async |client| {
         let filters = [("edit_id", Some(id.as_str())), ("limit", Some("max"))];
-        let changes =
-            client.list_by_marker::<ChangedZone>("/changes", &filters, "changes", usize::MAX).await?;
+        let changes = client
+            .read_beyond(client.listing::<ChangedZone>("/changes", &filters, "changes"), usize::MAX)
+            .await?;
         ensure!(
             !changes.is_empty(),
             "the history of your zones has no edit {id}; an admin can look in all with --all-projects"
@@ -218,7 +222,8 @@ fn undo_edit(id: EditId, consent: Consent, Changing { wait, api }: Changing) -> 
 /// The zones of an edit that the caller sees only with `--all-projects`. A caller without that right finds none.
 async fn of_other_projects(client: &Client, edit: &str, seen: &BTreeSet<String>) -> BTreeSet<String> {
     let filters = [("edit_id", Some(edit)), ("limit", Some("max")), ("all_projects", Some("true"))];
-    let all = client.list_by_marker::<ChangedZone>("/changes", &filters, "changes", usize::MAX).await;
+    let all =
+        client.read_beyond(client.listing::<ChangedZone>("/changes", &filters, "changes"), usize::MAX).await;
     let others = all.iter().flatten().filter(|one| !one.zone_deleted && !seen.contains(&one.zone_id));
     others.map(|one| printable(&one.zone_name)).collect()
 }
@@ -286,8 +291,8 @@ async fn chosen(
         let found = if name.contains('*') {
             let pattern = names::zone(name)?;
             let filters = [("name", (name != "*").then_some(pattern.as_str()))];
-            let mut found = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
-            found.retain(|zone| zone.kind == "PRIMARY" && zone.action != "DELETE");
+            let mut found = client.list::<Zone>("/zones", &filters, "zones").await?;
+            found.retain(|zone| zone.kind == ZoneKind::Primary && zone.action != Action::Delete);
             ensure!(!found.is_empty(), "no primary zone matches {name}");
             skipped.extend(found.extract_if(.., |zone| !is_meant(name, zone)).map(|zone| zone.name.clone()));
             ensure!(!found.is_empty(), "{name} matches only shared or reverse zones; name each of them");

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::plan::{self, Sides};
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::Altered;
+use crate::cli::client::api::resources::{Altered, HasPath as _};
 use crate::cli::client::output::{printable, text};
 use crate::cli::client::{Connection, names, note};
 
@@ -83,11 +83,13 @@ impl History {
                 let filters = [("since", since.as_deref()), ("name", name.as_deref()), keys];
                 let url = format!("{}/changes", zone.path());
                 let Some(limit) = limit.map(NonZeroUsize::get) else {
-                    let changes = client.list(&url, &filters, ("changes", "generation")).await?;
+                    let changes = client.list(&url, &filters, "changes").await?;
                     return client.print(&changes, || describe(&changes));
                 };
                 let filters = [filters.as_slice(), &[("sort_dir", Some("desc"))]].concat();
-                let mut changes = client.list_first(&url, &filters, ("changes", "generation"), limit).await?;
+                let mut changes = client
+                    .read_beyond(client.listing(&url, &filters, "changes").largest_pages(), limit)
+                    .await?;
                 let has_more = changes.len() > limit;
                 changes.truncate(limit);
                 changes.reverse();
@@ -106,7 +108,8 @@ impl History {
                 keys,
                 ("limit", Some("max")),
             ];
-            let mut changes = client.list_by_marker("/changes", &filters, "changes", limit).await?;
+            let mut changes =
+                client.read_beyond(client.listing("/changes", &filters, "changes"), limit).await?;
             let has_more = changes.len() > limit;
             changes.truncate(limit);
             client.print(&changes, || describe(&changes))?;

@@ -6,6 +6,7 @@
 //! - Without a terminal nothing waits for input, and nothing changes without `--yes`.
 
 use std::io::{self, IsTerminal as _};
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -22,9 +23,12 @@ use super::plan::Plan;
 use super::{alike, history};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::{Applied, AppliedChange, ServerFindings, Zone};
+use crate::cli::client::api::resources::{Applied, AppliedChange, HasPath as _, ServerFindings, Zone};
 use crate::cli::client::output::{Column, printable, table, text};
-use crate::cli::client::{Client, MAX_POLL_DELAY, is_confirmed, path};
+use crate::cli::client::{Client, is_confirmed, path};
+
+/// The time before a busy server is asked for a plan again.
+const BUSY_DELAY: Duration = Duration::from_secs(1);
 
 const COLUMNS: [Column; 3] = [("ZONE", "zone"), ("STATUS", "status"), ("MESSAGE", "message")];
 const CONCURRENT_ZONES: usize = 4;
@@ -156,7 +160,7 @@ impl Review<'_> {
         let mut retries = 0..MAX_RETRIES;
         let plan = loop {
             match self.client.call::<Plan>(Method::POST, &url, Some(self.edit.clone())).await {
-                Err(error) if is_busy(&error) && retries.next().is_some() => sleep(MAX_POLL_DELAY).await,
+                Err(error) if is_busy(&error) && retries.next().is_some() => sleep(BUSY_DELAY).await,
                 plan => break outcome.plan.insert(plan?),
             }
         };

@@ -1,14 +1,20 @@
 //! `--wait` for changed recordsets, and for the addresses of aliases. The server adds those in a later change of the
 //! zone, once it has looked up the target.
 
+use std::time::Duration;
+
 use anyhow::ensure;
+use ordain_client::Status;
 use tokio::time::{Instant, sleep};
 
 use super::edit::is_forbidden;
 use super::record::alias_note;
+use crate::cli::client::Client;
 use crate::cli::client::api::resources::{AppliedChange, Recordset};
 use crate::cli::client::output::printable;
-use crate::cli::client::{Client, FIRST_POLL_DELAY, MAX_POLL_DELAY};
+
+const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
+const MAX_POLL_DELAY: Duration = Duration::from_secs(1);
 
 impl Client {
     /// Returns true once each changed recordset is ACTIVE, and false if they cannot show that their change is served: a
@@ -19,7 +25,7 @@ impl Client {
         for change in changes {
             let path = format!("{zone}/recordsets/{}", change.recordset.id);
             let Ok(Some(set)) = self.poll::<Recordset>(&path).await else { return false };
-            if set.records.is_empty() || set.json.get("status").is_none_or(|status| status != "ACTIVE") {
+            if set.records.is_empty() || set.status != Status::Active {
                 return false;
             }
         }
@@ -46,14 +52,10 @@ impl Client {
         if ids.as_ref().is_some_and(Vec::is_empty) {
             return Ok(());
         }
-        let (deadline, mut delay) = (Instant::now() + self.timeout, FIRST_POLL_DELAY);
+        let (deadline, mut delay) = (Instant::now() + self.api.timeout(), FIRST_POLL_DELAY);
         let aliases = loop {
             let mut aliases = match self
-                .list::<Recordset>(
-                    &format!("{zone}/recordsets"),
-                    &[("type", Some("ALIAS"))],
-                    ("recordsets", "id"),
-                )
+                .list::<Recordset>(&format!("{zone}/recordsets"), &[("type", Some("ALIAS"))], "recordsets")
                 .await
             {
                 // Policy may let the token write recordsets but not list them. It then cannot wait for their addresses.
@@ -67,7 +69,7 @@ impl Client {
             ensure!(
                 Instant::now() < deadline,
                 "accepted, but an ALIAS was not looked up in {} s",
-                self.timeout.as_secs()
+                self.api.timeout().as_secs()
             );
             sleep(delay).await;
             delay = MAX_POLL_DELAY.min(delay * 2);

@@ -13,9 +13,9 @@ use ordain_domain::dns::zonefile::read_stored;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::cli::client::api::refusal::Refusal;
+use crate::cli::client::api::refusal::{Refusal, is_conflict};
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::{Applied, Recordset, Zone};
+use crate::cli::client::api::resources::{Applied, HasPath as _, Recordset, Zone};
 use crate::cli::client::output::printable;
 use crate::cli::client::{Client, names};
 
@@ -54,7 +54,7 @@ impl Target<'_> {
         client: &Client,
         edit: &Edit,
     ) -> anyhow::Result<(Reply<Applied>, Option<Reply<Recordset>>)> {
-        let deadline = Instant::now() + client.timeout;
+        let deadline = Instant::now() + client.api.timeout();
         loop {
             let (item, old) = match (self.read(client).await, edit) {
                 (Ok(old), _) => (self.item(edit, old.as_deref())?, old),
@@ -67,7 +67,7 @@ impl Target<'_> {
                 (Err(error), _) => return Err(error),
             };
             match self.send(client, item).await {
-                Err(error) if error.downcast_ref().is_some_and(Refusal::is_conflict) => {
+                Err(error) if is_conflict(&error) => {
                     if Instant::now() >= deadline {
                         return Err(error).context("other writers keep changing the recordset");
                     }
@@ -94,7 +94,7 @@ impl Target<'_> {
             format!("{}/recordsets", self.zone.path()),
             [("name", Some(pattern.as_str())), ("type", Some(kind.as_str()))],
         );
-        let found = client.list::<Recordset>(&list, &filters, ("recordsets", "id")).await?;
+        let found = client.list::<Recordset>(&list, &filters, "recordsets").await?;
         Ok(found.into_iter().find(|set| set.name.eq_ignore_ascii_case(name.as_str())))
     }
 

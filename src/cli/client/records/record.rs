@@ -6,9 +6,9 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::edit::{Edit, Target};
-use crate::cli::client::api::refusal::Refusal;
+use crate::cli::client::api::refusal::is_conflict;
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::{self, Zone};
+use crate::cli::client::api::resources::{self, HasPath as _, Zone};
 use crate::cli::client::edits::bulk::{Find, Replace};
 use crate::cli::client::output::{Column, printable, table};
 use crate::cli::client::{Changing, Connection, names};
@@ -111,7 +111,7 @@ impl RecordCommand {
                 let filters =
                     [("name", name.as_deref()), ("type", kind.as_deref()), ("sort_key", Some("name"))];
                 let list = format!("{}/recordsets", zone.path());
-                let sets = client.list::<resources::Recordset>(&list, &filters, ("recordsets", "id")).await?;
+                let sets = client.list::<resources::Recordset>(&list, &filters, "recordsets").await?;
                 client.print(&sets, || table(&COLUMNS, &sets))?;
                 // The note goes to standard error, because scripts parse the table on standard output.
                 for note in sets.iter().filter(|_| !client.json).filter_map(|set| alias_note(set)) {
@@ -134,7 +134,7 @@ impl RecordCommand {
                 let Target { name, kind, .. } = set.target(&zone)?;
                 let body = json!({"changes": [{"op": "delete", "name": name, "type": kind}]});
                 let deleted = client.change(&zone, "changesets", body, options.wait).await;
-                deleted.map_err(|error| match error.downcast_ref().is_some_and(Refusal::is_conflict) {
+                deleted.map_err(|error| match is_conflict(&error) {
                     true => anyhow::anyhow!("there is no recordset {}", printable(&format!("{name} {kind}"))),
                     false => error,
                 })
@@ -164,7 +164,7 @@ impl Recordset {
             let (records, Target { name, kind, .. }) = (target.completed(records)?, target);
             let list = format!("{}/recordsets", zone.path());
             let mut present = client
-                .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], ("recordsets", "id"))
+                .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], "recordsets")
                 .await?;
             present.retain(|set| set.name.eq_ignore_ascii_case(&name));
             // The apex can have no CNAME, and the API says so more clearly if nothing is to be deleted.

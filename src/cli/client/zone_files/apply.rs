@@ -15,7 +15,7 @@ use hyper::{Method, StatusCode};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::zonefile::import::Rules;
 use ordain_domain::ids::ZoneId;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde_json::{Map, Value, json};
 
 use super::files;

@@ -8,16 +8,17 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use ordain_client::ZoneKind;
 use ordain_config::designate::Needs;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::zonefile::import::Rules;
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::local::{LocalZone, Reading, Remarks, file_name, without_parts};
 use crate::cli::client::api::reply::nullable;
-use crate::cli::client::api::resources::{Warning, Zone};
+use crate::cli::client::api::resources::{HasPath as _, Warning, Zone};
 use crate::cli::client::output::printable;
 use crate::cli::client::{Client, Connection, names};
 use crate::cli::{Configured, format_error_chain, print_stdout};
@@ -178,12 +179,12 @@ async fn hosted(client: &Client, wanted: &[PathBuf], printer: &mut Printer<'_>) 
     let mut zones = Vec::new();
     if wanted.is_empty() {
         zones = client
-            .list::<Zone>("/zones", &[("sort_key", Some("name")), ("type", Some("PRIMARY"))], ("zones", "id"))
+            .list::<Zone>("/zones", &[("sort_key", Some("name")), ("type", Some("PRIMARY"))], "zones")
             .await?;
     }
     for name in wanted {
         let zone = client.zone(&name.to_string_lossy()).await?;
-        ensure!(zone.kind == "PRIMARY", "{} is not a primary zone", zone.name);
+        ensure!(zone.kind == ZoneKind::Primary, "{} is not a primary zone", zone.name);
         zones.push(zone);
     }
     for zone in &zones {

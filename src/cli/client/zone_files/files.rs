@@ -7,10 +7,10 @@ use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use bytes::Bytes;
 use hyper::{Method, StatusCode};
+use ordain_client::{Action, ZoneKind};
 use ordain_domain::dns::zonefile::{Finding, decode};
-use ordain_remote::http::encoded;
+use ordain_net::http::encoded;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -18,19 +18,18 @@ use super::local::{LocalZone, Reading};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{ServerFindings, Zone};
-use crate::cli::client::output::{printable, table, text};
+use crate::cli::client::output::{table, text};
 use crate::cli::client::{Client, path};
 
 const IMPORTS: &str = "/zones/tasks/imports";
-const EXPORTS: &str = "/zones/tasks/exports";
 
-/// An import or an export that has been started.
+/// An import that has been started.
 #[derive(Debug, Deserialize)]
 struct Started {
     id: String,
 }
 
-/// An import or an export that has ended.
+/// An import that has ended, with its findings in the form that a local check has.
 #[derive(Debug, Deserialize)]
 pub(in crate::cli::client) struct Task {
     pub(in crate::cli::client) status: String,
@@ -39,7 +38,7 @@ pub(in crate::cli::client) struct Task {
     /// Null if an import has failed.
     #[serde(deserialize_with = "nullable")]
     zone_id: Option<String>,
-    // Only an import has findings, and Designate reports none.
+    // Designate reports no findings.
     #[serde(default)]
     errors: Vec<Finding>,
     #[serde(default)]
@@ -96,7 +95,7 @@ pub(in crate::cli::client) async fn import(
 /// The warnings about the parent zone's records that the zone of a finished import hides.
 pub(super) async fn hidden_in_parent(client: &Client, task: &Task, reading: &Reading) -> Vec<String> {
     let Some(id) = task.zone_id.as_deref() else { return Vec::new() };
-    let Some(status) = client.nameserver_status(&path("/zones", id)).await else { return Vec::new() };
+    let Some(status) = client.propagation(id).await else { return Vec::new() };
     // The other warnings are about the zone's own records, which the import has checked.
     let is_hidden = |text: &str| text.ends_with("[below_child_zone]") || text.ends_with("[below_delegation]");
     status.warnings.iter().filter(|text| is_hidden(text) && reading.shows(text)).cloned().collect()
@@ -127,16 +126,16 @@ pub(in crate::cli::client) async fn export(client: &Client, zone: &str) -> anyho
 pub(in crate::cli::client) async fn export_all(client: &Client, folder: &Path) -> anyhow::Result<()> {
     // The list begins with the oldest zone. Of several zones with one name, the oldest therefore gets the plain file
     // name, and keeps it from one export to the next.
-    let zones = client.list::<Zone>("/zones", &[], ("zones", "id")).await?;
+    let zones = client.list::<Zone>("/zones", &[], "zones").await?;
     std::fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
     let (mut results, mut taken) = (Vec::new(), HashSet::new());
     let mut failed = 0;
     for zone in &zones {
         let name = &zone.name;
         let mut file = None;
-        let (status, message) = if zone.kind != "PRIMARY" {
+        let (status, message) = if zone.kind != ZoneKind::Primary {
             ("SKIPPED", String::from("not a primary zone"))
-        } else if zone.action == "DELETE" {
+        } else if zone.action == Action::Delete {
             ("SKIPPED", String::from("being deleted"))
         } else {
             let mut stem = name.to_ascii_lowercase();
@@ -190,18 +189,11 @@ fn explain_forbidden(error: anyhow::Error) -> anyhow::Error {
     }
 }
 
-async fn download(client: &Client, zone: &Zone) -> anyhow::Result<Bytes> {
-    let start = format!("{}/tasks/export", zone.path());
-    let started = client.call::<Started>(Method::POST, &start, None).await.map_err(explain_forbidden)?;
-    let path = path(EXPORTS, &started.id);
-    let file = async {
-        let task = client.poll::<Task>(&path).await?.context("the export was cancelled")?;
-        ensure!(task.is_complete(), "the export failed: {}", printable(task.message()));
-        client.download_zone_file(&format!("{path}/export")).await
-    };
-    let file = file.await;
-    if let Err(error) = client.delete(&path).await {
+async fn download(client: &Client, zone: &Zone) -> anyhow::Result<Vec<u8>> {
+    let export = client.explain(client.api.start_export(&zone.id).await).map_err(explain_forbidden)?;
+    let file = client.api.download_export(&export.id).await;
+    if let Err(error) = client.explain(client.api.delete_export(&export.id).await) {
         crate::cli::warn(format_args!("failed to delete the export task: {error}"));
     }
-    file
+    client.explain(file).map(String::into_bytes)
 }

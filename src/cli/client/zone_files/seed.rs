@@ -9,7 +9,7 @@ use serde_json::Map;
 
 use super::files;
 use super::local::{LocalZone, Reading};
-use crate::cli::client::Connection;
+use crate::cli::client::{Connection, Projects};
 
 const TIMEOUT_SECONDS: u32 = 300;
 const QUOTA_EXCEEDED: &str = "Quota exceeded for ";
@@ -28,7 +28,7 @@ pub(in crate::cli) async fn import(
         ca_file: None,
         timeout: TIMEOUT_SECONDS,
         json: false,
-        project_header: None,
+        projects: Projects::Own,
     };
     let client = connection.client()?;
     let reading = Reading::including(include_root);

@@ -82,7 +82,7 @@ impl Source {
         let zone = zone_name(subject)?;
         let limits = TransferLimits {
             wait: MAX_SILENCE,
-            total: client.timeout,
+            total: client.api.timeout(),
             octets: MAX_OCTETS,
             records: MAX_RECORDS,
         };

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::cli::client::api::reply::Reply;
+use crate::cli::client::api::resources::HasPath as _;
 use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Changing, Client, absolute, names};
 

@@ -2,11 +2,12 @@
 
 use anyhow::ensure;
 use clap::Args;
+use ordain_client::Action;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::printable;
 use crate::cli::client::{Client, Connection, note};
 use crate::cli::{format_error_chain, print_stdout};
@@ -39,8 +40,8 @@ impl DelegationRequest {
         self.api.covering(self.all_projects).run(async |client| {
             let mut zones = Vec::new();
             if self.all {
-                zones = client.list::<Zone>("/zones", &[("sort_key", Some("name"))], ("zones", "id")).await?;
-                zones.retain(|zone| zone.action != "DELETE");
+                zones = client.list::<Zone>("/zones", &[("sort_key", Some("name"))], "zones").await?;
+                zones.retain(|zone| zone.action != Action::Delete);
             }
             for name in &self.zones {
                 zones.push(client.zone(name).await?);

@@ -7,12 +7,14 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::{Context as _, bail, ensure};
 use hyper::Method;
+use ordain_client::Action;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::suggestion::suggest;
 use serde::Deserialize;
 
-use crate::cli::client::api::reply::{Reply, UnexpectedReply, Unread};
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::refusal::UnexpectedReply;
+use crate::cli::client::api::reply::{Reply, Unread};
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Client, because, is_confirmed, names, note, path};
 
@@ -73,7 +75,7 @@ struct Dependent {
 }
 
 pub(in crate::cli::client) async fn list(client: &Client, name: Option<&str>) -> anyhow::Result<()> {
-    let zones = client.list::<DeletedZone>(DELETED_ZONES, &[("name", name)], ("zones", "id")).await?;
+    let zones = client.list::<DeletedZone>(DELETED_ZONES, &[("name", name)], "zones").await?;
     client.print(&zones, || table(&COLUMNS, &zones))
 }
 
@@ -133,12 +135,12 @@ async fn warn_of_dependents(client: &Client, zone: &Zone) {
 /// Finds NS records of the parent's owner that lead to the deleted zone's servers. Ordain removes only those it added.
 async fn lame_delegation(client: &Client, zone: &Zone) -> anyhow::Result<Option<String>> {
     let filters = [("name", Some(zone.name.as_str())), ("type", Some("NS"))];
-    let sets = client.list::<NsRecordset>("/recordsets", &filters, ("recordsets", "id")).await?;
+    let sets = client.list::<NsRecordset>("/recordsets", &filters, "recordsets").await?;
     let Some(set) = sets.iter().find(|set| !set.zone_name.eq_ignore_ascii_case(&zone.name)) else {
         return Ok(None);
     };
     let filters = [("name", Some(set.zone_name.as_str())), ("type", Some("NS"))];
-    let apex = client.list::<NsRecordset>("/recordsets", &filters, ("recordsets", "id")).await?;
+    let apex = client.list::<NsRecordset>("/recordsets", &filters, "recordsets").await?;
     let own =
         Vec::from_iter(apex.iter().filter(|one| one.zone_name == set.zone_name).flat_map(|one| &one.records));
     let command = suggest("ordain record delete {} {} NS", &[&set.zone_name, &zone.name]);
@@ -190,7 +192,7 @@ pub(in crate::cli::client) async fn undelete(
     let query = if force { "?force=true" } else { "" };
     let zone = client.call(Method::POST, &format!("{path}/tasks/undelete{query}"), None).await?;
     // No list showed these keys meanwhile. The zone is back even if the caller may not list them.
-    let keys = client.list::<Unread>(&format!("{path}/update_keys"), &[], ("update_keys", "id")).await;
+    let keys = client.list::<Unread>(&format!("{path}/update_keys"), &[], "update_keys").await;
     let names = Vec::from_iter(keys.iter().flatten().map(|key| text(&key.json, "name")));
     if !names.is_empty() {
         note(format_args!("These update keys work again: {}", printable(&names.join(", "))));
@@ -203,10 +205,11 @@ pub(in crate::cli::client) async fn undelete(
 async fn last_deleted(client: &Client, name: &str) -> anyhow::Result<String> {
     let filters = [("name", Some(name))];
     // The live zones are read first. If a deletion completes between the two requests, the second one finds the zone.
-    let live = client.list::<Zone>("/zones", &filters, ("zones", "id")).await?;
-    let deleted = client.list::<DeletedZone>(DELETED_ZONES, &filters, ("zones", "id")).await?;
+    let live = client.list::<Zone>("/zones", &filters, "zones").await?;
+    let deleted = client.list::<DeletedZone>(DELETED_ZONES, &filters, "zones").await?;
     let live = Vec::from_iter(live.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name)));
-    let (deleting, active): (Vec<_>, Vec<_>) = live.into_iter().partition(|zone| zone.action == "DELETE");
+    let (deleting, active): (Vec<_>, Vec<_>) =
+        live.into_iter().partition(|zone| zone.action == Action::Delete);
     let named = Vec::from_iter(deleted.iter().filter(|zone| zone.name.eq_ignore_ascii_case(name)));
     let pool_of = |zone: &&Reply<Zone>| text(&zone.json, "pool_id");
     let mut pools = BTreeSet::from_iter(deleting.iter().map(pool_of));

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::keys::ForeignKeys;
 use crate::cli::client::api::reply::Reply;
+use crate::cli::client::api::resources::HasPath as _;
 use crate::cli::client::output::{Column, fields, printable, table, text};
 use crate::cli::client::{Changing, Connection};
 

@@ -9,7 +9,7 @@ use super::keys::ForeignKeys;
 use super::zone_list::COLUMNS;
 use crate::cli::client::Changing;
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::{printable, table};
 
 #[derive(Debug, Args)]

@@ -8,7 +8,7 @@ use crate::cli::client::Client;
 use crate::cli::client::access::tsig_file::TsigFile;
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::Unread;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::printable;
 
 /// Stores the key unless another zone has it already, and has the zone transferred with it in place of its former key.

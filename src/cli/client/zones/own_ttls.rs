@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, Unread};
-use crate::cli::client::api::resources::{Recordset, Zone};
+use crate::cli::client::api::resources::{HasPath as _, Recordset, Zone};
 use crate::cli::client::output::text;
 use crate::cli::client::{Client, note};
 
@@ -55,7 +55,7 @@ async fn clear_batch(client: &Client, zone: &Zone, sets: &[Reply<Recordset>]) ->
     while !changes.is_empty() {
         let body = json!({"changes": changes, "from_zone_file": true});
         let Err(error) = client.call::<Unread>(Method::POST, &path, Some(body)).await else { break };
-        let details = error.downcast_ref::<Refusal>().map(Refusal::details).unwrap_or_default();
+        let details = error.downcast_ref::<Refusal>().map(|refusal| refusal.details()).unwrap_or_default();
         let managed = details.iter().filter(|detail| text(detail, "message").starts_with("Managed records"));
         let managed: HashSet<u64> =
             managed.filter_map(|detail| detail.pointer("/path/1").and_then(Value::as_u64)).collect();
@@ -71,7 +71,7 @@ async fn clear_batch(client: &Client, zone: &Zone, sets: &[Reply<Recordset>]) ->
 
 async fn find(client: &Client, zone: &Zone) -> anyhow::Result<Vec<Reply<Recordset>>> {
     let mut sets =
-        client.list::<Recordset>(&format!("{}/recordsets", zone.path()), &[], ("recordsets", "id")).await?;
+        client.list::<Recordset>(&format!("{}/recordsets", zone.path()), &[], "recordsets").await?;
     // The addresses of an ALIAS follow its TTL.
     let aliases: HashSet<String> =
         sets.iter().filter(|set| set.kind == "ALIAS").map(|set| set.name.clone()).collect();

@@ -18,7 +18,7 @@ use super::zone_set::SetRequest;
 use crate::cli::client::access::transfer_key::TransferKeyRequest;
 use crate::cli::client::access::tsig_file::TsigFile;
 use crate::cli::client::access::update_key::UpdateKeyRequest;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::edits::bulk;
 use crate::cli::client::edits::history::History;
 use crate::cli::client::edits::review::Consent;
@@ -239,7 +239,7 @@ impl ZoneRequest {
 
 /// Prints what the owner of a zone should correct.
 pub(in crate::cli::client) async fn print_warnings(client: &Client, zone: &Zone) {
-    if let Some(status) = client.nameserver_status(&zone.path()).await {
+    if let Some(status) = client.propagation(&zone.id).await {
         status.warnings.iter().for_each(|text| crate::cli::warn(printable(text)));
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::Reply;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::{Column, fields, table, text};
 use crate::cli::client::{Client, absolute, names};
 
@@ -57,10 +57,10 @@ async fn read(client: &Client, name: Option<&str>) -> anyhow::Result<Vec<Reply<Z
     let filters =
         |include: Option<&'static str>| [("name", name), ("sort_key", Some("name")), ("include", include)];
     let is_bad_request = |refusal: &Refusal| refusal.status == StatusCode::BAD_REQUEST;
-    match client.list("/zones", &filters(Some("health")), ("zones", "id")).await {
+    match client.list("/zones", &filters(Some("health")), "zones").await {
         // Designate refuses the parameter.
         Err(error) if error.downcast_ref().is_some_and(is_bad_request) => {
-            client.list("/zones", &filters(None), ("zones", "id")).await
+            client.list("/zones", &filters(None), "zones").await
         }
         listed => listed,
     }

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use clap::{ArgGroup, Args};
 use hyper::Method;
+use ordain_client::ZoneKind;
 use serde_json::{Map, Value, json};
 
 use super::{masters, own_ttls};
 use crate::cli::client::access::tsig_file::TsigFile;
-use crate::cli::client::api::resources::Zone;
+use crate::cli::client::api::resources::{HasPath as _, Zone};
 use crate::cli::client::output::fields;
 use crate::cli::client::{Changing, names};
 
@@ -56,7 +57,7 @@ impl SetRequest {
         options.api.run(async |client| {
             let mut zone = client.zone(&zone).await?;
             ensure!(
-                !needs_secondary || zone.kind == "SECONDARY",
+                !needs_secondary || zone.kind == ZoneKind::Secondary,
                 "--master and --tsig-key need a secondary zone"
             );
             if let Some(key) = &key {

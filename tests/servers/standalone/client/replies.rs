@@ -111,7 +111,11 @@ fn without(mut resource: Value, field: &str) -> Value {
 }
 
 fn zone() -> Value {
-    json!({"id": "z1", "name": "example.org.", "type": "PRIMARY", "status": "ACTIVE", "action": "NONE"})
+    json!({
+        "id": "z1", "name": "example.org.", "type": "PRIMARY", "status": "ACTIVE", "action": "NONE",
+        "email": "a@example.org", "ttl": 60, "serial": 1, "description": null, "masters": [], "attributes": {},
+        "pool_id": "p1", "version": 1, "created_at": "2026-01-01T00:00:00.000000", "updated_at": null,
+    })
 }
 
 /// A plan that deletes most of the zone.
@@ -145,7 +149,8 @@ fn plan_without_any_one_field_is_not_applied() {
 fn recordset_is_not_written_back_without_its_present_values() {
     let recordset = json!({
         "id": "r1", "name": "www.example.org.", "type": "A", "records": ["192.0.2.1"], "ttl": null,
-        "description": null, "version": 3,
+        "description": null, "version": 3, "zone_id": "z1", "status": "ACTIVE", "action": "NONE",
+        "created_at": "2026-01-01T00:00:00.000000", "updated_at": null,
     });
     let start = |recordset: Value| {
         let page = json!({"recordsets": [recordset], "links": {}});

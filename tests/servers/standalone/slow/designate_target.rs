@@ -1,4 +1,4 @@
-//! A real Designate as the target of Ordain's `designate` driver.
+//! A real Designate as the target of Ordain's `designate` driver, and as the server of `ordain-client`.
 
 use std::net::{SocketAddr, TcpStream};
 
@@ -29,9 +29,8 @@ fn pool(driver: &str, master: SocketAddr, server: SocketAddr, mut options: Value
     .to_string()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_arrive_or_the_zone_says_why_not() {
-    let (database, rabbit) = (MariaDb::start(&[]).await, Rabbit::start());
+/// Its own mdns is the name server of its pool.
+fn start_designate(database: &MariaDb, rabbit: &Rabbit) -> Designate {
     let mut designate = Designate::start(&database.root_url(), rabbit.address());
     until("Designate listens", || {
         assert!(designate.is_running(), "{}", designate.log());
@@ -41,6 +40,23 @@ async fn changes_arrive_or_the_zone_says_why_not() {
     let file = folder.path().join("pools.yaml");
     std::fs::write(&file, pool("fake", designate.mdns, designate.mdns, json!({}))).unwrap();
     designate.manage(&["pool", "update", "--file", file.to_str().unwrap()]);
+    designate
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn client_crate_works_with_designate() {
+    let (database, rabbit) = (MariaDb::start(&[]).await, Rabbit::start());
+    let designate = start_designate(&database, &rabbit);
+    let client = ordain_client::Client::new(&format!("http://{}/v2", designate.api), "unchecked").unwrap();
+    crate::standalone::client_crate::shared::run(client).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_arrive_or_the_zone_says_why_not() {
+    let (database, rabbit) = (MariaDb::start(&[]).await, Rabbit::start());
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("pools.yaml");
+    let designate = start_designate(&database, &rabbit);
 
     // NOTIFY comes from 127.0.0.1, which is then not the master. Designate refuses it and does not query port 53, so
     // only the driver's requests can make it transfer.
