@@ -34,3 +34,16 @@ jobs:
           key: ${{ matrix.name }}
           cache-on-failure: true
       - run: ${{ matrix.command }}
+  # Beyond .ci/run. It needs no other servers, so it has only what the author of a test uses.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup default 1.100
+      - uses: Swatinem/rust-cache@v2
+        with:
+          cache-on-failure: true
+      - run: cargo test --locked --example world --example cluster
+      - run: cargo build --locked
+      - run: tests/release/serve_signed.sh target/debug/ordain

@@ -12,10 +12,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
+use nix::unistd::{Gid, Uid, geteuid};
 use ordain::internal::deployment::backups::{dump_postgres, record_backup};
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_runtime::clock::Clock;
+use ordain_runtime::system::become_user;
 use ordain_store::backup::Draft;
 
 use super::archive::{Archive, open_checked};
@@ -142,9 +143,7 @@ fn become_owner(database: &Path, target: &Path) -> io::Result<()> {
     let entry = inside.iter().next().and_then(|name| folder.join(name).symlink_metadata().ok());
     let is_services = file.uid() == owner.uid() && entry.is_none_or(|entry| entry.uid() == owner.uid());
     if geteuid().is_root() && owner.uid() != 0 && is_services {
-        setgroups(&[])?;
-        setgid(Gid::from_raw(owner.gid()))?;
-        setuid(Uid::from_raw(owner.uid()))?;
+        become_user(Uid::from_raw(owner.uid()), Gid::from_raw(owner.gid()), None)?;
     }
     Ok(())
 }

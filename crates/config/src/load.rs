@@ -143,7 +143,7 @@ fn syntax(error: ::config::ConfigError) -> ConfigError {
 }
 
 pub(super) fn host_name() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    let name = nix::unistd::gethostname().ok()?.into_string().ok()?;
     let name = name.trim();
     (!name.is_empty()).then(|| name.to_owned())
 }

@@ -4,7 +4,6 @@
 //! include a file, and none may be lost silently.
 
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -42,7 +41,7 @@ impl Uwsgi {
         let path = self.file.or(self.ini).unwrap_or_default();
         let text = std::fs::read_to_string(&path)
             .map_err(|source| ConfigError::Unreadable { path: path.clone(), source })?;
-        let is_root = std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
+        let is_root = nix::unistd::geteuid().is_root();
         let mut listeners = Listeners { is_root, ..Listeners::default() };
         listeners.read_file(&path.to_string_lossy(), text.trim_start_matches('\u{feff}'));
         // uWSGI takes any option from a variable too.

@@ -10,6 +10,7 @@ use std::path::Path;
 use nix::unistd::{self, Gid, Uid, User};
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_domain::service::problems::check::Check;
+use ordain_runtime::system::become_user;
 
 use super::Report;
 use crate::deployment::ServiceName;
@@ -73,10 +74,6 @@ fn account(uid: u32) -> Option<User> {
 pub(super) fn switch_to(owner: &Metadata) -> nix::Result<()> {
     let account = account(owner.uid());
     let group = account.as_ref().map_or(Gid::from_raw(owner.gid()), |user| user.gid);
-    match account.and_then(|user| CString::new(user.name).ok()) {
-        Some(name) => unistd::initgroups(&name, group)?,
-        None => unistd::setgroups(&[group])?,
-    }
-    unistd::setgid(group)?;
-    unistd::setuid(Uid::from_raw(owner.uid()))
+    let name = account.and_then(|user| CString::new(user.name).ok());
+    become_user(Uid::from_raw(owner.uid()), group, name.as_deref())
 }

@@ -4,15 +4,15 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use nix::sys::statvfs::statvfs;
 use ordain_config::{DatabaseUrl, Settings};
-use ordain_domain::error_chain::format_chain;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::service::guards::fitness::{Reason, Unfit};
 use ordain_domain::service::problems::alarm::{self, GRACE_HEARTBEATS};
 use ordain_domain::service::problems::check::Check;
 use ordain_domain::service::problems::finding::{Finding, Streaks};
 use ordain_domain::service::problems::setup::on_host;
+use ordain_net::error_chain::format_chain;
+use ordain_runtime::system::disk_space;
 use ordain_store::Store;
 use tokio::time::Instant;
 
@@ -158,9 +158,8 @@ fn full_disks(settings: &Settings, services: &[ServiceName]) -> Vec<Finding> {
     let mut paths: Vec<_> = database.into_iter().chain(folders).collect();
     paths.dedup_by_key(|path| path.metadata().map(|found| found.dev()).ok());
     let finding = |path: &std::path::PathBuf| {
-        let disk = statvfs(path).ok()?;
-        let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
-        alarm::disk_finding(&path.to_string_lossy(), bytes(disk.blocks_available()), bytes(disk.blocks()))
+        let disk = disk_space(path).ok()?;
+        alarm::disk_finding(&path.to_string_lossy(), disk.available, disk.total)
     };
     paths.into_iter().filter_map(finding).collect()
 }

@@ -6,21 +6,29 @@
 //!
 //! The receivers of an address each have a socket, and the kernel picks one by the sender's address and port
 //! (`SO_REUSEPORT`). The first socket gets that option only after it is bound, so an address in use is still an error.
+//!
+//! Only Linux has calls for a batch. Elsewhere each datagram takes a call of its own, which tests run on Linux too.
 
-use std::io::{self, IoSlice, IoSliceMut};
+#[cfg(target_os = "linux")]
+mod batched;
+#[cfg(any(test, not(target_os = "linux")))]
+mod single;
+
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::ops::Range;
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use nix::cmsg_space;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
-use nix::sys::socket::{
-    ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, RecvMsg, SockaddrStorage, recvmmsg,
-    sendmmsg, setsockopt, sockopt,
-};
+use nix::sys::socket::{ControlMessage, ControlMessageOwned, RecvMsg, SockaddrStorage, setsockopt, sockopt};
 use ordain_runtime::sync::listen::allow_missing_address;
 use socket2::{Domain, Socket, Type};
+
+#[cfg(target_os = "linux")]
+use self::batched as calls;
+#[cfg(not(target_os = "linux"))]
+use self::single as calls;
 
 /// Datagrams per system call.
 const BATCH: usize = 32;
@@ -41,6 +49,15 @@ impl AsRawFd for Datagrams {
     fn as_raw_fd(&self) -> RawFd {
         self.socket.as_raw_fd()
     }
+}
+
+/// What a receiver does if no datagram is there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IfEmpty {
+    /// It may end its wait with an empty batch.
+    Wait,
+    /// It gets `EAGAIN`.
+    Fail,
 }
 
 /// The sender of a datagram.
@@ -120,7 +137,8 @@ impl Datagrams {
     /// Ends a blocking [`Self::receive`], now and later. Responses can still be sent.
     pub(super) fn stop_receiving(&self) {
         self.is_stopped.store(true, Ordering::Release);
-        // Linux reports that the socket is not connected, and wakes its receivers nevertheless.
+        // Linux reports that the socket is not connected, and wakes its receivers nevertheless. Elsewhere their
+        // wait has a timeout.
         drop(self.socket.shutdown(Shutdown::Read));
     }
 
@@ -128,18 +146,10 @@ impl Datagrams {
         self.is_stopped.load(Ordering::Acquire)
     }
 
-    /// Replaces the batch with new datagrams. `flags` say whether to wait for the first one.
-    pub(super) fn receive(&self, requests: &mut Requests, flags: MsgFlags) -> nix::Result<()> {
+    /// Replaces the batch with new datagrams.
+    pub(super) fn receive(&self, requests: &mut Requests, if_empty: IfEmpty) -> nix::Result<()> {
         requests.received.clear();
-        // The kernel overwrites the lengths in the headers, so they cannot be reused.
-        let mut headers =
-            MultiHeaders::preallocate(BATCH, self.is_wildcard.then(|| cmsg_space!(in6_pktinfo)));
-        let mut buffers = requests.buffers.chunks_mut(BUFFER_SIZE);
-        let mut parts: [_; BATCH] =
-            std::array::from_fn(|_| [IoSliceMut::new(buffers.next().unwrap_or_default())]);
-        let received = recvmmsg(self.socket.as_raw_fd(), &mut headers, &mut parts, flags, None)?;
-        requests.received.extend(received.map(|message| (message.bytes, sender_of(&message))));
-        Ok(())
+        calls::receive(self, requests, if_empty)
     }
 
     /// Sends the responses and empties the batch. A failure is only logged, as UDP allows loss.
@@ -149,7 +159,13 @@ impl Datagrams {
         {
             while let Some((_, to)) = rest.first() {
                 let batch = rest.get(..BATCH).unwrap_or(rest);
-                let sent = self.try_send(&responses.octets, batch, to.destination).unwrap_or_else(|error| {
+                let sent = calls::send(
+                    self,
+                    &responses.octets,
+                    batch,
+                    to.destination.map(PacketInfo::from_source).as_ref(),
+                )
+                .unwrap_or_else(|error| {
                     tracing::debug!(%error, to = %to.address, "failed to send a UDP response");
                     1
                 });
@@ -159,36 +175,32 @@ impl Datagrams {
         responses.messages.clear();
         responses.octets.clear();
     }
+}
 
-    /// Returns how many were sent. An error concerns the first message.
-    fn try_send(
-        &self,
-        octets: &[u8],
-        messages: &[(Range<usize>, Sender)],
-        source: Option<IpAddr>,
-    ) -> nix::Result<usize> {
-        let part =
-            |(range, _): &(Range<usize>, _)| [IoSlice::new(octets.get(range.clone()).unwrap_or_default())];
-        let parts: Vec<_> = messages.iter().map(part).collect();
-        let addresses: Vec<_> =
-            messages.iter().map(|(_, to)| Some(SockaddrStorage::from(to.address))).collect();
-        let (v4, v6);
-        let (control, space) = match source {
-            None => (None, None),
-            Some(IpAddr::V4(source)) => {
+/// Sets the source address of a response.
+enum PacketInfo {
+    V4(in_pktinfo),
+    V6(in6_pktinfo),
+}
+
+impl PacketInfo {
+    const fn from_source(source: IpAddr) -> Self {
+        match source {
+            IpAddr::V4(source) => {
                 let ipi_spec_dst = in_addr { s_addr: u32::from_ne_bytes(source.octets()) };
-                v4 = in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr: in_addr { s_addr: 0 } };
-                (Some(ControlMessage::Ipv4PacketInfo(&v4)), Some(cmsg_space!(in_pktinfo)))
+                Self::V4(in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr: in_addr { s_addr: 0 } })
             }
-            Some(IpAddr::V6(source)) => {
-                v6 = in6_pktinfo { ipi6_addr: in6_addr { s6_addr: source.octets() }, ipi6_ifindex: 0 };
-                (Some(ControlMessage::Ipv6PacketInfo(&v6)), Some(cmsg_space!(in6_pktinfo)))
+            IpAddr::V6(source) => {
+                Self::V6(in6_pktinfo { ipi6_addr: in6_addr { s6_addr: source.octets() }, ipi6_ifindex: 0 })
             }
-        };
-        let mut headers = MultiHeaders::preallocate(messages.len(), space);
-        let socket = self.socket.as_raw_fd();
-        Ok(sendmmsg(socket, &mut headers, &parts, &addresses, control.as_slice(), MsgFlags::MSG_DONTWAIT)?
-            .count())
+        }
+    }
+
+    const fn message(&self) -> ControlMessage<'_> {
+        match self {
+            Self::V4(info) => ControlMessage::Ipv4PacketInfo(info),
+            Self::V6(info) => ControlMessage::Ipv6PacketInfo(info),
+        }
     }
 }
 
@@ -226,7 +238,9 @@ fn sender_of(message: &RecvMsg<'_, '_, SockaddrStorage>) -> Option<Sender> {
     let address = v4.or_else(|| storage.as_sockaddr_in6().map(|v6| SocketAddr::V6((*v6).into())))?;
     let destination = message.cmsgs().ok()?.find_map(|message| match message {
         ControlMessageOwned::Ipv4PacketInfo(info) => {
-            Some(Ipv4Addr::from(info.ipi_spec_dst.s_addr.to_ne_bytes()).into())
+            // macOS fills in only the address of the packet's header.
+            let local = if cfg!(target_os = "linux") { info.ipi_spec_dst } else { info.ipi_addr };
+            Some(Ipv4Addr::from(local.s_addr.to_ne_bytes()).into())
         }
         ControlMessageOwned::Ipv6PacketInfo(info) => Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).into()),
         _ => None,

@@ -9,12 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::socket::MsgFlags;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio_util::sync::CancellationToken;
 
-use super::datagrams::{Datagrams, Requests, Responses};
+use super::datagrams::{Datagrams, IfEmpty, Requests, Responses};
 use super::pending::{Pending, PendingRequest};
 use super::responder::Responder;
 use super::waiting_room::WaitingRoom;
@@ -39,7 +38,7 @@ impl Receiver {
         let mut requests = Requests::new();
         let mut responses = Responses::default();
         while !self.socket.is_stopped() {
-            match self.socket.receive(&mut requests, MsgFlags::MSG_WAITFORONE) {
+            match self.socket.receive(&mut requests, IfEmpty::Wait) {
                 Ok(()) => self.serve_despite_panics(&requests, &mut responses),
                 Err(error) => {
                     tracing::debug!(%error, "failed to receive UDP queries");
@@ -66,7 +65,7 @@ impl Receiver {
         let mut requests = Requests::new();
         let mut responses = Responses::default();
         while let Ok(mut ready) = readiness.readable().await {
-            match self.socket.receive(&mut requests, MsgFlags::MSG_DONTWAIT) {
+            match self.socket.receive(&mut requests, IfEmpty::Fail) {
                 Ok(()) if requests.is_full() => {}
                 // A short batch has emptied the socket, which saves the call that would report it.
                 Ok(()) | Err(Errno::EAGAIN) => ready.clear_ready(),

@@ -7,7 +7,6 @@ use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::AsFd;
 
 use nix::libc;
-use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Socket, Type};
 
 /// True if the host lacks this address. A host that may bind any address, as for a floating one, lacks none.
@@ -22,12 +21,15 @@ pub fn lacks_ip_version(error: &io::Error) -> bool {
     error.raw_os_error() == Some(libc::EAFNOSUPPORT)
 }
 
-/// Lets a socket of either IP version bind, and send from, an address that no interface has.
+/// Lets a socket of either IP version bind, and send from, an address that no interface has. Only Linux can.
 pub fn allow_missing_address(socket: &impl AsFd) {
     // A sandbox may lack the option, which matters only if `bind` then fails.
-    if let Err(error) = setsockopt(socket, sockopt::IpFreebind, &true) {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = nix::sys::socket::setsockopt(socket, nix::sys::socket::sockopt::IpFreebind, &true) {
         tracing::debug!(%error, "failed to set IP_FREEBIND");
     }
+    #[cfg(not(target_os = "linux"))]
+    let _ = socket;
 }
 
 /// Binds the socket of an HTTP listener. An IPv6 address may be missing, because a failure here stops DNS too.

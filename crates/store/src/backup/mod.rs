@@ -13,8 +13,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::sys::statvfs::statvfs;
 use ordain_domain::service::problems::alarm::lacks_room_for_backup;
+use ordain_runtime::system::disk_space;
 use rusqlite::{Connection, OpenFlags};
 use tempfile::NamedTempFile;
 use thiserror::Error;
@@ -157,9 +157,8 @@ pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
 
 /// Fails if `bytes` more of backups would leave the disk of `path` nearly full.
 pub(crate) fn expect_room(path: &Path, bytes: u64) -> io::Result<()> {
-    let disk = statvfs(path)?;
-    let in_bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
-    match lacks_room_for_backup(bytes, in_bytes(disk.blocks_available()), in_bytes(disk.blocks())) {
+    let disk = disk_space(path)?;
+    match lacks_room_for_backup(bytes, disk.available, disk.total) {
         Some(reason) => Err(io::Error::new(io::ErrorKind::StorageFull, reason)),
         None => Ok(()),
     }

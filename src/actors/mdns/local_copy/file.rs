@@ -9,13 +9,13 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::sys::statvfs::statvfs;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::pool::visibility::PoolSummary;
 use ordain_domain::service::problems::local_copy::Unserved;
 use ordain_domain::time::Timestamp;
+use ordain_runtime::system::disk_space;
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _, Params, Transaction, params};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -148,9 +148,8 @@ impl CopyFile {
         &mut self,
         work: impl FnOnce(&Transaction<'_>) -> Result<(), CopyError>,
     ) -> Result<(), CopyError> {
-        let disk = statvfs(&self.folder).map_err(io::Error::from)?;
-        let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
-        if bytes(disk.blocks_available()) < SPARED_SPACE.min(bytes(disk.blocks()) / 20) {
+        let disk = disk_space(&self.folder)?;
+        if disk.available < SPARED_SPACE.min(disk.total / 20) {
             return Err(CopyError::Unavailable(String::from("its disk is full")));
         }
         let tx = self.connection.transaction()?;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use nix::sys::statvfs::statvfs;
+use ordain_runtime::system::disk_space;
 use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use rusqlite::config::DbConfig;
@@ -99,8 +99,7 @@ impl Pool {
 
     /// Ends the exclusive use of the file once its disk has room again, and no connection is in use. May block.
     pub(super) fn share_again(&self, readers: &Self) {
-        let has_room = statvfs(&self.file.path)
-            .is_ok_and(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()) >= MIN_FREE_SPACE);
+        let has_room = disk_space(&self.file.path).is_ok_and(|disk| disk.available >= MIN_FREE_SPACE);
         if has_room
             && let Ok(_all_writers) = self.permits.try_acquire_many(self.size)
             && let Ok(_all_readers) = readers.permits.try_acquire_many(readers.size)
