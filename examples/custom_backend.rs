@@ -129,3 +129,27 @@ fn pool_file_can_name_the_custom_driver() -> anyhow::Result<()> {
         Ok(())
     })
 }
+
+#[cfg(feature = "testing")]
+#[test]
+fn test_world_takes_the_custom_driver() {
+    use ordain::actors::worker::backends::Backends;
+    use ordain::testing::{Spec, Status, World, run};
+
+    run(async {
+        let folder = tempfile::tempdir()?;
+        let (path, at) = (folder.path().display(), "host: mdns.world, port: 53");
+        let pools = format!(
+            "[{{ name: default, nameservers: [{{ {at} }}], targets: \
+             [{{ type: zone_list, masters: [{{ {at} }}], options: {{ {at}, folder: '{path}' }} }}] }}]"
+        );
+        std::fs::write(folder.path().join("pools.yaml"), pools)?;
+        let backends = Backends::default().with("zone_list", |target| Ok(Arc::new(ZoneList::new(target)?)));
+        let spec = Spec::all_in_one().with_toml(&format!("pools.file = '{path}/pools.yaml'"))?;
+        let world = World::start(spec.with_backends(&backends)).await?;
+        let zone = world.api().create_zone("example.org.").await?;
+        world.await_zone(&zone.id, Status::Active).await?;
+        assert!(folder.path().join(format!("{}.conf", zone.id)).exists());
+        Ok(())
+    });
+}

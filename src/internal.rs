@@ -106,7 +106,7 @@ pub mod deployment {
     }
 
     pub mod ephemeral {
-        pub use crate::deployment::ephemeral::EphemeralServer;
+        pub use crate::deployment::ephemeral::{EphemeralOptions, EphemeralServer};
     }
 
     pub mod former_defaults {
@@ -176,8 +176,9 @@ pub mod dns {
     }
 
     pub mod fake_server {
-        #[cfg(feature = "testing")]
-        pub use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour, TransferSource};
+        pub use crate::dns::fake_server::{
+            FakeNet, FakeServer, ReceivedQuery, ServerBehaviour, TransferSource,
+        };
     }
 
     pub mod server {
@@ -219,8 +220,9 @@ pub mod testing {
     }
 
     pub mod net {
+        pub use crate::deployment::mdns_handle::{MdnsHandle, question};
         #[cfg(feature = "testing")]
-        pub use crate::testing::net::{MdnsHandle, WorldNet, question};
+        pub use crate::testing::net::WorldNet;
     }
 
     pub mod resolver {

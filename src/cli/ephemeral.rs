@@ -6,17 +6,20 @@
 //! - The server never waits for the reader of its log.
 
 use std::io::Write as _;
+use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::Args;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use ordain::deployment::Services;
-use ordain::internal::deployment::ephemeral::EphemeralServer;
+use ordain::internal::deployment::ephemeral::{EphemeralOptions, EphemeralServer};
 use ordain::internal::deployment::open_store;
 use ordain_config::load::Sources;
-use ordain_config::{AuthStrategy, Settings};
+use ordain_config::{AuthStrategy, Settings, listen_address};
 use ordain_domain::auth::static_token::SecretToken;
 use serde_json::json;
 
@@ -30,6 +33,8 @@ const IGNORED_VARIABLES: [&str; 4] =
     ["ORDAIN__DATABASE__", "ORDAIN__TRANSPORT__", "ORDAIN__COORDINATOR__", "ORDAIN__API__TLS_"];
 /// The name and the project of the token.
 const TOKEN_OWNER: &str = "test";
+/// The project of a caller that names none, without authentication.
+const NOAUTH_PROJECT: &str = "noauth-project";
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Args)]
@@ -43,12 +48,30 @@ pub(super) struct Ephemeral {
     /// With --ephemeral, let zone files include and link to the files below this folder too.
     #[arg(long, value_name = "DIR", requires = "is_ephemeral", conflicts_with = "data_dir")]
     include_root: Option<PathBuf>,
-    /// With --ephemeral, stop when the process that started this one ends.
+    /// With --ephemeral, stop when the process that started this one ends, or when standard output is closed.
     #[arg(long, requires = "is_ephemeral", conflicts_with = "data_dir")]
     exit_with_parent: bool,
     /// With --ephemeral, refuse requests without a token. The JSON has an admin's token.
     #[arg(long, requires = "is_ephemeral", conflicts_with = "data_dir")]
     require_token: bool,
+    /// With --require-token, use this text as the token, so that a container's clients can know it.
+    #[arg(long, requires = "require_token", value_parser = chosen_token)]
+    token: Option<SecretToken>,
+    /// With --require-token, serve the controls on this address and port. They then need the token.
+    #[arg(long, value_name = "ADDR", requires = "require_token", value_parser = listen_address)]
+    control: Option<SocketAddr>,
+    /// With --ephemeral, serve the zones from this many fake name servers, which the controls can make lag or fail.
+    #[arg(long, value_name = "COUNT", requires = "is_ephemeral", conflicts_with = "data_dir")]
+    #[arg(value_parser = clap::value_parser!(u8).range(0..=13))]
+    nameservers: Option<u8>,
+}
+
+fn chosen_token(text: &str) -> Result<SecretToken, &'static str> {
+    SecretToken::chosen(text).ok_or("give up to 256 ASCII characters without spaces, and no token of the API")
+}
+
+fn is_ignored(variable: &str) -> bool {
+    IGNORED_VARIABLES.iter().any(|start| variable.to_ascii_uppercase().starts_with(start))
 }
 
 impl Ephemeral {
@@ -59,9 +82,8 @@ impl Ephemeral {
                 *value = String::from("127.0.0.1:0");
             }
         }
-        sources.environment.retain(|name, _| {
-            !IGNORED_VARIABLES.iter().any(|start| name.to_ascii_uppercase().starts_with(start))
-        });
+        sources.presets.push(("api.powerdns", String::from("true")));
+        sources.environment.retain(|name, _| !is_ignored(name));
         if self.require_token {
             sources.environment.insert("ORDAIN__AUTH__STRATEGY".into(), "token".into());
         }
@@ -72,11 +94,22 @@ impl Ephemeral {
     pub(super) fn run(&self, settings: &Settings, services: Services, folder: &Path) -> anyhow::Result<()> {
         let parent = parent_id();
         let _logging = super::logging::start_for_child(settings, "ordain")?;
+        for name in Sources::of_process(None).environment.keys().filter(|name| is_ignored(name)) {
+            tracing::warn!("an ephemeral server ignores {name}");
+        }
+        let nameservers = self.nameservers.unwrap_or(0);
+        ensure!(
+            nameservers == 0 || settings.pools_file.is_none(),
+            "--nameservers cannot be combined with a pool file"
+        );
+        let secret = (settings.auth.strategy == AuthStrategy::Token)
+            .then(|| self.token.clone().unwrap_or_else(|| SecretToken::of(rand::random())));
+        let options = EphemeralOptions { control: self.control.zip(secret.clone()), nameservers };
         super::run_in_system(async {
             let mut signals = Signals::new()?;
             let serve = async {
-                let mut server = EphemeralServer::start(settings.clone(), services, folder).await?;
-                self.prepare(settings, &server).await?;
+                let mut server = EphemeralServer::start(settings.clone(), services, options, folder).await?;
+                self.prepare(settings, &server, secret.as_ref()).await?;
                 server.serve().await;
                 Ok(())
             };
@@ -89,27 +122,35 @@ impl Ephemeral {
     }
 
     /// Creates the token, imports the zone files, and prints the line of JSON.
-    async fn prepare(&self, settings: &Settings, server: &EphemeralServer) -> anyhow::Result<()> {
+    async fn prepare(
+        &self,
+        settings: &Settings,
+        server: &EphemeralServer,
+        secret: Option<&SecretToken>,
+    ) -> anyhow::Result<()> {
         let deployment = server.deployment().context("the server has stopped")?;
         let api = from_here(deployment.api_address().context("the API has no listen address")?);
         let dns = from_here(deployment.dns_address().context("the name server has no listen address")?);
-        let secret = (settings.auth.strategy == AuthStrategy::Token).then(|| SecretToken::of(rand::random()));
-        if let Some(secret) = &secret {
+        if let Some(secret) = secret {
             put_token(&open_store(settings).await?, TOKEN_OWNER, TOKEN_OWNER, secret).await?;
         }
         let url = format!("http://{api}");
-        let token = secret.as_ref().map(SecretToken::reveal);
+        let token = secret.map(SecretToken::reveal);
         for file in &self.zone_file {
             let imported = seed::import(&url, token, file, self.include_root.as_deref()).await;
             imported.with_context(|| format!("failed to import {}", file.display()))?;
         }
         server.save_seed().await.map_err(anyhow::Error::msg)?;
+        server.clear_requests();
+        let nameservers = server.nameservers().iter().map(|at| json!({"host": at.host, "port": at.port}));
         let ready = json!({
             "api_url": url,
             "auth_url": format!("{url}/identity/v3"),
-            "control_url": format!("http://{}", server.control_address()),
+            "control_url": format!("http://{}", from_here(server.control_address())),
             "dns_host": dns.ip(),
             "dns_port": dns.port(),
+            "nameservers": Vec::from_iter(nameservers),
+            "project": if token.is_some() { TOKEN_OWNER } else { NOAUTH_PROJECT },
             "token": token,
         });
         if self.exit_with_parent {
@@ -120,9 +161,17 @@ impl Ephemeral {
     }
 }
 
-/// A process whose parent has ended gets another one.
+/// A process whose parent has ended gets another one. Behind a shell or `npm exec`, only the pipe shows the end of the
+/// test runner.
 async fn until_ended(parent: u32) {
-    while parent_id() == parent {
+    while parent_id() == parent && !is_output_closed() {
         tokio::time::sleep(PARENT_CHECK_INTERVAL).await;
     }
+}
+
+fn is_output_closed() -> bool {
+    let output = std::io::stdout();
+    let mut polled = [PollFd::new(output.as_fd(), PollFlags::POLLOUT)];
+    let is_closed = |events: PollFlags| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
+    poll(&mut polled, PollTimeout::ZERO).is_ok() && polled.iter().filter_map(PollFd::revents).any(is_closed)
 }

@@ -31,6 +31,8 @@ use crate::http::Interceptor;
 const TASKS_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a skip waits for name servers, which the test may have made slow or silent.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a test's own wait lasts.
+const SERVED_TIMEOUT: Duration = Duration::from_secs(60);
 const PUBLISH_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a restart waits for the name server's ports to be released.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,7 +49,8 @@ pub(crate) struct Controls {
     /// All periodic tasks except the heartbeats.
     pub(crate) tasks: Tasks,
     name_servers: Arc<Mutex<Vec<Weak<Follower>>>>,
-    seed: Arc<Mutex<Option<Snapshot>>>,
+    /// With the time that had been skipped.
+    seed: Arc<Mutex<Option<(Snapshot, Duration)>>>,
 }
 
 /// Periodic tasks that are running.
@@ -72,10 +75,11 @@ impl Tasks {
 
 impl Controls {
     pub(crate) fn new() -> Self {
+        let shift = Shift::default();
         Self {
-            interceptor: Interceptor::default(),
+            interceptor: Interceptor::new(shift),
             publishing: PublishingSwitch::default(),
-            shift: Shift::default(),
+            shift,
             heartbeats: Tasks::default(),
             tasks: Tasks::default(),
             name_servers: Arc::default(),
@@ -90,13 +94,44 @@ impl Controls {
     }
 
     /// A hold also pauses the name servers, because creations, deletions and dynamic updates reach them without a worker.
-    pub(crate) async fn set_publishing(&self, mode: Publishing) -> Result<(), String> {
+    pub(crate) async fn set_publishing(&self, store: &Store, mode: Publishing) -> Result<(), String> {
         let name_servers = Vec::from_iter(self.name_servers.lock().iter().filter_map(Weak::upgrade));
         for follower in name_servers {
             follower.set_paused(mode == Publishing::Held).await.map_err(|error| error.to_string())?;
         }
         self.publishing.set(mode);
+        self.await_served_briefly(store).await;
         Ok(())
+    }
+
+    /// Waits until the name servers serve every change.
+    pub(crate) async fn await_served(&self, store: &Store) -> Result<(), String> {
+        self.await_served_within(store, SERVED_TIMEOUT).await
+    }
+
+    /// A test may have held publishing or made a name server slow, so it is no error if changes remain.
+    pub(crate) async fn await_served_briefly(&self, store: &Store) {
+        drop(self.await_served_within(store, PUBLISH_TIMEOUT).await);
+    }
+
+    async fn await_served_within(&self, store: &Store, limit: Duration) -> Result<(), String> {
+        let deadline = Instant::now() + limit;
+        loop {
+            let zone = store.read(|tx| Box::pin(zones::first_unserved(tx))).await;
+            let Some(zone) = zone.map_err(|error| error.to_string())? else { return Ok(()) };
+            if !self.publishing.is(Publishing::Normal) {
+                return Err(format!(
+                    "a change of {zone} is not served, because publishing is held or failing"
+                ));
+            }
+            if Instant::now() >= deadline {
+                return Err(format!(
+                    "a change of {zone} is not on all name servers after {} s",
+                    limit.as_secs()
+                ));
+            }
+            sleep(PUBLISH_POLL_INTERVAL).await;
+        }
     }
 
     /// Advances the wall clock, which `clock` shows, and runs each periodic task. Timers do not advance.
@@ -148,26 +183,27 @@ impl Controls {
         Ok(())
     }
 
-    /// Keeps the database's present contents for [`Self::reset`].
+    /// Keeps the database's present contents and the skipped time for [`Self::reset`].
     pub(crate) async fn save_seed(&self, store: &Store) -> Result<(), String> {
         let snapshot = Snapshot::of(store).await.map_err(|error| error.to_string())?;
-        *self.seed.lock() = Some(snapshot);
+        *self.seed.lock() = Some((snapshot, self.shift.total()));
         Ok(())
     }
 
-    pub(crate) fn seed(&self) -> Result<Snapshot, &'static str> {
+    pub(crate) fn seed(&self) -> Result<(Snapshot, Duration), &'static str> {
         self.seed.lock().clone().ok_or("there is nothing to reset to; call save_seed first")
     }
 
     /// Undoes every control of a deployment that has stopped, and returns the database for its next start. That is a
     /// new one below `parent`, so that no late write of the stopped services reaches it.
     pub(crate) async fn reset(&self, config: &Settings, old: &Store, parent: &Path) -> Result<Store, String> {
-        let seed = self.seed()?;
+        let (seed, skipped) = self.seed()?;
         self.interceptor.clear_faults();
         self.interceptor.clear_requests();
         self.publishing.set(Publishing::Normal);
         self.name_servers.lock().clear();
         self.shift.clear();
+        self.shift.add(skipped);
         seed.open(old, parent, connect::connections(config)).await.map_err(|error| error.to_string())
     }
 }

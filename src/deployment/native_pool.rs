@@ -63,7 +63,7 @@ pub(super) async fn desired_specs(
 }
 
 /// Replaces a wildcard listen address with loopback.
-fn reachable(at: SocketAddr) -> HostPort {
+pub(super) fn reachable(at: SocketAddr) -> HostPort {
     let ip = match at.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
         IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::V6(Ipv6Addr::LOCALHOST),

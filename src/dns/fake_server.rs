@@ -5,7 +5,9 @@
 //! - Adding a zone, NOTIFY and recovery start a transfer; a query never does.
 //! - All waiting uses tokio's clock.
 
-use std::collections::BTreeMap;
+pub(crate) mod socket;
+
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -23,6 +25,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
+pub use self::socket::ReceivedQuery;
 use super::client::{
     Arrived, Assembly, DnsRequest, Exchange, ExchangeError, Incoming, TransferError, TransferLimits,
 };
@@ -59,9 +62,9 @@ pub struct FakeNet {
 pub struct FakeServer {
     source: Arc<dyn TransferSource>,
     state: Arc<Mutex<State>>,
-    /// Set once a world in real time serves it on a socket.
+    /// Set once it serves a socket.
     pub address: Arc<OnceLock<SocketAddr>>,
-    /// The runtime of a world in real time. Transfers run there, because the test's thread may block or have none.
+    /// The runtime of its socket. Transfers run there, because the test's thread may block or have none.
     pub runtime: Arc<OnceLock<Handle>>,
 }
 
@@ -74,6 +77,8 @@ struct State {
     zones: BTreeMap<Name, Vec<Record>>,
     notified: Vec<(Name, Option<Serial>)>,
     queries: usize,
+    /// The newest queries that have arrived on the socket.
+    received: VecDeque<ReceivedQuery>,
     /// The zones that a reset returns to.
     seed: BTreeMap<Name, Vec<Record>>,
     /// A transfer that began before a reset is discarded.
@@ -97,6 +102,10 @@ impl FakeNet {
             runtime: Arc::default(),
         };
         self.servers.lock().entry(at.clone()).or_insert_with(new).clone()
+    }
+
+    pub(crate) fn has_server(&self, at: &HostPort) -> bool {
+        self.servers.lock().contains_key(at)
     }
 
     /// Transfers a zone from the server at this address. `None` if there is no such server, or it is silent.

@@ -6,7 +6,6 @@
 pub(crate) mod authority;
 pub(crate) mod client;
 mod cursor;
-#[cfg(feature = "testing")]
 pub(crate) mod fake_server;
 pub(crate) mod server;
 pub(crate) mod tsig;

@@ -47,7 +47,6 @@ pub use health_server::HealthServer;
 #[cfg(feature = "testing")]
 pub use local::{LocalApi, Reply};
 pub(crate) use middleware::intercept::{self, Interceptor};
-pub(crate) use middleware::path_pattern;
 use ordain_config::{Network, Settings};
 use ordain_remote::neutron::Neutron;
 use ordain_remote::oidc::Provider;

@@ -6,7 +6,8 @@ use super::{Failure, Publishing, World};
 
 impl World {
     /// Holds the publishing of all changes, makes it fail, or releases it. The mode outlasts a restart, but
-    /// the name server then starts with the zones that were created or deleted during a hold.
+    /// the name server then starts with the zones that were created or deleted during a hold. A release waits up to three
+    /// seconds until the changes are served.
     ///
     /// # Errors
     /// In a [held](super::Spec::held) world, which has no worker.
@@ -14,7 +15,15 @@ impl World {
         if self.spec.held {
             return Err("a world of Spec::held publishes nothing; use report".into());
         }
-        Ok(self.net.controls.set_publishing(mode).await?)
+        Ok(self.net.controls.set_publishing(self.store(), mode).await?)
+    }
+
+    /// Waits until the name servers serve the changes of all zones, for a client that has no status to poll.
+    ///
+    /// # Errors
+    /// If a change remains after a minute, or publishing is held or failing.
+    pub async fn wait_until_served(&self) -> Result<(), Failure> {
+        Ok(self.net.controls.await_served(self.store()).await?)
     }
 
     /// Advances the wall clock at once, and runs each periodic task, so that tokens expire and zones are purged.
@@ -29,12 +38,15 @@ impl World {
         Ok(self.net.controls.skip_time(self.store(), self.clock(), time).await?)
     }
 
-    /// Keeps the present data, and the zones of the fake name servers, for [`Self::reset`]. A token outlasts a reset
+    /// Keeps the present data, the skipped time and the zones of the fake name servers, for [`Self::reset`]. A token outlasts a reset
     /// only if it was created before this call, so [sign in](Self::sign_in) first.
     ///
     /// # Errors
     /// On PostgreSQL.
     pub async fn save_seed(&self) -> Result<(), Failure> {
+        if !self.spec.held {
+            self.net.controls.await_served_briefly(self.store()).await;
+        }
         self.net.controls.save_seed(self.store()).await?;
         self.net.fakes.save_seed();
         Ok(())

@@ -78,7 +78,6 @@ mod idle;
 pub(crate) mod liveness;
 mod lookups;
 mod masters;
-mod nameserver_socket;
 pub(crate) mod net;
 mod queries;
 mod real_time;
@@ -108,7 +107,7 @@ pub use self::spec::Spec;
 pub use self::wire::{NotABroker, Wire};
 pub use self::world::World;
 pub use crate::deployment::ServiceName;
-pub use crate::dns::fake_server::{FakeServer, ServerBehaviour};
+pub use crate::dns::fake_server::{FakeServer, ReceivedQuery, ServerBehaviour};
 pub use crate::http::Reply;
 pub use crate::http::intercept::ReceivedRequest;
 

@@ -2,33 +2,26 @@
 //!
 //! Fake name servers transfer zones from mdns with real AXFR messages.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
-use hickory_proto::op::{Message, OpCode, Query};
-use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
+use hickory_proto::op::Message;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 
 use super::masters::Masters;
 use super::resolver::FakeResolver;
 use crate::deployment::controls::Controls;
-use crate::dns::authority::{Peer, TransportProtocol};
+use crate::deployment::mdns_handle::MdnsHandle;
+use crate::dns::authority::TransportProtocol;
 use crate::dns::client::{
     Arrived, DnsRequest, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
 };
-use crate::dns::fake_server::{FakeNet, TransferSource};
-use crate::dns::server::Responder;
+use crate::dns::fake_server::FakeNet;
 use crate::dns::tsig::SignedBy;
 
 /// Host name of the deployment's mdns.
 pub(super) const MDNS_HOST: &str = "mdns.world";
-
-/// A handle to the deployment's mdns responder, empty while none is running. Cheap to clone.
-#[derive(Debug, Clone, Default)]
-pub struct MdnsHandle(Arc<ArcSwapOption<Responder>>);
 
 /// Routes DNS queries and transfers by server address, and has the controls. It outlasts restarts.
 #[derive(Debug, Clone)]
@@ -58,52 +51,6 @@ impl WorldNet {
             resolver: FakeResolver::default(),
             controls: Controls::new(),
         }
-    }
-}
-
-impl MdnsHandle {
-    /// Sets or clears the running responder.
-    pub fn put(&self, responder: Option<Arc<Responder>>) {
-        self.0.store(responder);
-    }
-
-    /// Sends `message` from localhost and returns the responses.
-    pub async fn ask(&self, message: &Message, protocol: TransportProtocol) -> Vec<Message> {
-        let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier: protocol };
-        self.query_from(message, peer).await
-    }
-
-    /// Sends `message` from `peer` and returns the responses.
-    pub(super) async fn query_from(&self, message: &Message, peer: Peer) -> Vec<Message> {
-        let (Some(responder), Ok(octets)) = (self.0.load_full(), message.to_vec()) else { return Vec::new() };
-        let answers = responder.exchange(&octets, &peer).await;
-        answers.iter().filter_map(|octets| Message::from_vec(octets).ok()).collect()
-    }
-}
-
-/// Builds a class IN query.
-pub fn question(name: &Name, kind: RecordType) -> Option<Message> {
-    let name = WireName::from_ascii(name.as_str()).ok()?;
-    let mut query = Query::query(name, kind);
-    query.set_query_class(DNSClass::IN);
-    let mut message = Message::query();
-    message.metadata.op_code = OpCode::Query;
-    message.add_query(query);
-    Some(message)
-}
-
-#[async_trait]
-impl TransferSource for MdnsHandle {
-    async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
-        let messages = self.ask(&question(zone, RecordType::AXFR)?, TransportProtocol::Tcp).await;
-        let mut records: Vec<Record> = messages.into_iter().flat_map(|message| message.answers).collect();
-        let is_soa = |record: &Record| record.record_type() == RecordType::SOA;
-        // A complete transfer starts and ends with the SOA (RFC 5936, section 2.2).
-        if records.len() < 2 || !records.first().is_some_and(is_soa) || !records.last().is_some_and(is_soa) {
-            return None;
-        }
-        records.pop();
-        Some(records)
     }
 }
 

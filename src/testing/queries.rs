@@ -12,8 +12,8 @@ use hickory_proto::rr::{Name as WireName, RData, Record, RecordType};
 use ordain_store::repo::zones::deleted;
 
 use super::lookups::absolute;
-use super::net::question;
 use super::{Failure, Name, World};
+use crate::deployment::mdns_handle::question;
 use crate::dns::authority::{Peer, TransportProtocol};
 
 /// A response such as REFUSED or SERVFAIL, which says nothing about the records.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{Failure, Method, ReceivedRequest, World, WorldError};
-use crate::http::intercept::{Effect, Selector};
-use crate::http::{Interceptor, path_pattern};
+use crate::http::Interceptor;
+use crate::http::intercept::{Effect, Outcome, Response, Selector};
 
 /// Requests chosen by [`World::intercept_route`], which still need a fault.
 #[derive(Debug)]
@@ -13,22 +13,54 @@ use crate::http::{Interceptor, path_pattern};
 pub struct Intercept {
     interceptor: Interceptor,
     selector: Selector,
+    carries_out: bool,
+    delay: Duration,
 }
 
 impl Intercept {
     pub(super) fn of_route(
         interceptor: &Interceptor,
-        method: Method,
+        method: Option<Method>,
         pattern: &str,
     ) -> Result<Self, WorldError> {
-        path_pattern::check_route(&method, pattern).map_err(WorldError::new)?;
-        let selector = Selector { method, pattern: pattern.to_owned(), skip: 0, times: usize::MAX };
-        Ok(Self { interceptor: interceptor.clone(), selector })
+        let selector = Selector::of_route(method, pattern).map_err(WorldError::new)?;
+        Ok(Self { interceptor: interceptor.clone(), selector, carries_out: false, delay: Duration::ZERO })
+    }
+
+    /// Chooses only the requests whose caller belongs to this project, so that tests can share a world.
+    pub fn project(mut self, project: &str) -> Self {
+        self.selector.project = Some(project.to_owned());
+        self
+    }
+
+    /// Chooses only the requests whose query has this parameter with this decoded value.
+    pub fn query(mut self, name: &str, value: &str) -> Self {
+        self.selector.query.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Chooses only the requests that have this text in the first 64 KiB of their body.
+    pub fn body_contains(mut self, text: &str) -> Self {
+        self.selector.body_contains = Some(text.to_owned());
+        self
+    }
+
+    /// Carries the request out, although [`Self::respond`] or [`Self::respond_with`] answers it. A proxy's 504 is like
+    /// that.
+    pub const fn carry_out(mut self) -> Self {
+        self.carries_out = true;
+        self
+    }
+
+    /// Lets the client wait this long for the fault's response, or for the closing of the connection.
+    pub const fn after(mut self, time: Duration) -> Self {
+        self.delay = time;
+        self
     }
 
     /// Limits the fault to the next `count` matching requests. Otherwise it applies to all of them.
     pub fn times(mut self, count: usize) -> Self {
-        self.selector.times = count;
+        self.selector.times = Some(count);
         self
     }
 
@@ -38,14 +70,15 @@ impl Intercept {
         self
     }
 
-    /// Answers with this status and a JSON error of the type `injected_fault`. The request is not carried out.
+    /// Answers with this status and a JSON error of the type `injected_fault`. The request is not carried out,
+    /// unless [`Self::carry_out`] says so.
     /// As with a real error, python-designateclient gets 503 or 400 instead of a 4xx status that it takes for success.
     ///
     /// # Panics
     /// If the status does not have three digits.
     #[track_caller]
     pub fn respond(self, status: u16) {
-        self.install(or_panic(Effect::respond(status, &[], None)));
+        self.install_response(or_panic(Response::new(status, &[], None)));
     }
 
     /// Like [`Self::respond`], with your own headers and body, such as `Retry-After` or a proxy's error page.
@@ -54,27 +87,32 @@ impl Intercept {
     /// If the status or a header is invalid.
     #[track_caller]
     pub fn respond_with(self, status: u16, headers: &[(&str, &str)], body: &str) {
-        self.install(or_panic(Effect::respond(status, headers, Some(body))));
+        self.install_response(or_panic(Response::new(status, headers, Some(body))));
     }
 
     /// Carries the request out immediately, and holds its response back for `time`.
     pub fn delay(self, time: Duration) {
-        self.install(Effect::Delay(time));
+        self.after(time).install(Outcome::Pass);
     }
 
     /// Carries the request out, and then closes the connection without a response.
     pub fn lose_response(self) {
-        self.install(Effect::LoseResponse);
+        self.install(Outcome::LoseResponse);
     }
 
-    fn install(self, effect: Effect) {
-        self.interceptor.add_fault(self.selector, effect);
+    fn install_response(self, response: Response) {
+        let outcome = response.into_outcome(self.carries_out);
+        self.install(outcome);
+    }
+
+    fn install(self, outcome: Outcome) {
+        self.interceptor.add_fault(self.selector, Effect { outcome, delay: self.delay });
     }
 }
 
 impl World {
     /// Chooses requests to [`Self::api_url`] that are to fail. In `path`, `*` stands for one segment, and a final `**`
-    /// for any number of them. The query is ignored. If several faults match a request, the oldest applies. Faults
+    /// for any number of them. If several faults match a request, the oldest applies. Faults
     /// outlast a restart, and never affect [`Self::api`].
     ///
     /// ```
@@ -93,13 +131,31 @@ impl World {
     /// If the world is not in [real time](super::Spec::real_time).
     #[track_caller]
     pub fn intercept_route(&self, method: Method, path: &str) -> Result<Intercept, Failure> {
-        Ok(Intercept::of_route(self.interceptor(), method, path)?)
+        Ok(Intercept::of_route(self.interceptor(), Some(method), path)?)
     }
 
-    /// Checks that a request has met each fault.
+    /// Like [`Self::intercept_route`], for every method.
     ///
     /// # Errors
-    /// Names the faults that have never fired.
+    /// If the API has no such path.
+    ///
+    /// # Panics
+    /// If the world is not in [real time](super::Spec::real_time).
+    #[track_caller]
+    pub fn intercept_path(&self, path: &str) -> Result<Intercept, Failure> {
+        Ok(Intercept::of_route(self.interceptor(), None, path)?)
+    }
+
+    /// Ends the sessions that clients have got at `/identity`, as their expiry after an hour does. Their tokens then get
+    /// 401, and a new sign-in with the same credential works.
+    pub fn end_sessions(&self) {
+        self.net.controls.interceptor.end_sessions();
+    }
+
+    /// Checks that each fault has fired, and as often as its [`Intercept::times`] says.
+    ///
+    /// # Errors
+    /// Names the faults that have fired too few times.
     pub fn check_faults_used(&self) -> Result<(), Failure> {
         Ok(check_faults_used(&self.net.controls.interceptor)?)
     }
@@ -137,8 +193,7 @@ pub(super) fn check_faults_used(interceptor: &Interceptor) -> Result<(), WorldEr
     if unused.is_empty() {
         return Ok(());
     }
-    let names = Vec::from_iter(unused.iter().map(|fault| format!("{} {}", fault.method, fault.pattern)));
-    Err(WorldError::new(format!("these faults have never fired: {}", names.join(", "))))
+    Err(WorldError::new(Vec::from_iter(unused.iter().map(ToString::to_string)).join("; ")))
 }
 
 #[track_caller]

@@ -13,7 +13,7 @@ use ordain_domain::dns::zonefile::read_stored;
 use parking_lot::Mutex;
 
 use super::Failure;
-use super::net::MdnsHandle;
+use crate::deployment::mdns_handle::MdnsHandle;
 use crate::dns::authority::TransportProtocol;
 use crate::dns::client::{DnsRequest, ExchangeError};
 use crate::dns::fake_server::ServerBehaviour;

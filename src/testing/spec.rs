@@ -10,6 +10,7 @@ use ordain_domain::time::Timestamp;
 use super::client::SignIn;
 use super::{Failure, Wire};
 use crate::actors::sink::Handlers;
+use crate::actors::worker::backends::Backends;
 use crate::deployment::ServiceName;
 
 /// 2026-01-01T00:00:00Z.
@@ -47,6 +48,7 @@ pub struct Spec {
     pub settings: Settings,
     pub(super) services: Vec<ServiceName>,
     pub(super) sink: Option<Handlers>,
+    pub(super) backends: Backends,
     pub(super) nameservers: usize,
     pub(super) ns_records: Vec<String>,
     pub(super) held: bool,
@@ -59,7 +61,7 @@ pub struct Spec {
     toml: Vec<String>,
 }
 
-// The sink's handlers would otherwise take away these auto traits, which users' tests may need.
+// The sink's handlers and the drivers would otherwise take away these auto traits, which users' tests may need.
 impl std::panic::UnwindSafe for Spec {}
 impl std::panic::RefUnwindSafe for Spec {}
 
@@ -74,6 +76,7 @@ impl Spec {
             settings,
             services: ServiceName::WITHOUT_SINK.to_vec(),
             sink: None,
+            backends: Backends::default(),
             nameservers: 0,
             ns_records: Vec::new(),
             held: false,
@@ -139,6 +142,14 @@ impl Spec {
     #[must_use]
     pub fn nameservers(mut self, count: usize) -> Self {
         self.nameservers = count;
+        self
+    }
+
+    /// Adds your own drivers, which you have registered with [`Backends::with`]. A target of the file in `pools.file`
+    /// can then name them.
+    #[must_use]
+    pub fn with_backends(mut self, backends: &Backends) -> Self {
+        self.backends = self.backends.with_custom_of(backends);
         self
     }
 

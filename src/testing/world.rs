@@ -1,10 +1,10 @@
 //! A running test deployment and its simulated environment.
 
-use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain_config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
+use ordain_config::files::pool_file::PoolSpec;
 use ordain_config::{DatabaseUrl, HandlerConfig, TransportKind};
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
@@ -22,7 +22,7 @@ use super::net::{MDNS_HOST, WorldNet};
 use super::resolver::FakeResolver;
 use super::spec::DEFAULT_START_TIME;
 use super::waits::Wait;
-use super::{Failure, Spec, held, idle, nameserver_socket, real_time, wire};
+use super::{Failure, Spec, held, idle, real_time, wire};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::zones::GetZone;
 use crate::actors::central::pools::apply::{self, Options};
@@ -30,9 +30,10 @@ use crate::actors::sink::Handlers;
 use crate::actors::sink::api::{Inject, Report, Sink};
 use crate::actors::worker::backends::Backends;
 use crate::deployment::{
-    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, controls, open_store,
+    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, controls, fake_pool, open_store,
 };
 use crate::dns::fake_server::FakeServer;
+use crate::dns::fake_server::socket::Sockets;
 use crate::http::LocalApi;
 use crate::transport::{Cx, Faked, FaultCode, Service, ServiceRef, TransportExt as _};
 
@@ -128,7 +129,10 @@ impl World {
         if spec.real_time {
             for number in 1..=spec.nameservers {
                 let server = net.fakes.server(&nameserver_at(number));
-                host.run(move || nameserver_socket::listen(server)).await??;
+                let listen = move || async move {
+                    Sockets::bind(Ipv4Addr::LOCALHOST.into()).await.map(|sockets| sockets.serve(server))
+                };
+                host.run(listen).await??;
             }
         }
         Box::pin(Self::begin(spec, time, net, store, host, None)).await
@@ -156,7 +160,7 @@ impl World {
     }
 
     /// Restarts the services with the data of [`Self::save_seed`]. That also removes the faults and the recorded
-    /// requests, releases publishing, and takes back [`Self::skip_time`]. Fake name servers get their saved zones, and
+    /// requests, releases publishing, and takes back later calls of [`Self::skip_time`]. Fake name servers get their saved zones, and
     /// behave normally without lag. Fake masters and the fake resolver keep their state.
     ///
     /// # Errors
@@ -230,7 +234,9 @@ impl World {
             clock,
             exchange: Arc::new(net.clone()),
             transfers: Arc::new(net.clone()),
-            backends: Backends::standard(clock).with_fake_net(net.fakes.clone()),
+            backends: Backends::standard(clock)
+                .with_fake_net(net.fakes.clone())
+                .with_custom_of(&spec.backends),
             coordinator: None,
             store: Some(store.clone()),
             transport: None,
@@ -407,36 +413,11 @@ pub fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
         0 => vec![HostPort::new(MDNS_HOST, HostPort::DNS)],
         count => (1..=count).map(nameserver_at).collect(),
     };
-    let target = |at: &HostPort| {
-        let driver = if spec.nameservers == 0 { "native" } else { "fake" };
-        let at = [("host", at.host.clone()), ("port", at.port.to_string())];
-        TargetSpec {
-            driver: driver.to_owned(),
-            description: None,
-            masters: vec![HostPort::new(MDNS_HOST, HostPort::DNS)],
-            options: at.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
-            tsigkey_id: None,
-        }
-    };
+    let driver = if spec.nameservers == 0 { "native" } else { "fake" };
     let mut names = spec.ns_records.clone();
     if names.is_empty() {
         names = (1..=servers.len()).map(|number| format!("ns{number}.world.test.")).collect();
     }
-    let mut ns_records = Vec::new();
-    for (name, priority) in names.iter().zip(1..) {
-        ns_records.push(NsRecordSpec { hostname: Name::parse(name)?, priority });
-    }
-    Ok(PoolSpec {
-        id: Some(spec.settings.central.default_pool_id),
-        name: "default".to_owned(),
-        description: None,
-        attributes: Some(BTreeMap::new()),
-        ns_records: Some(ns_records),
-        nameservers: Some(
-            servers.iter().map(|at| NameserverSpec { at: at.clone(), tsigkey_id: None }).collect(),
-        ),
-        targets: Some(servers.iter().map(target).collect()),
-        also_notifies: Some(Vec::new()),
-        catalog_zone: None,
-    })
+    let names = names.iter().map(|name| Name::parse(name)).collect::<Result<_, _>>()?;
+    Ok(fake_pool::spec(&spec.settings, driver, &servers, &HostPort::new(MDNS_HOST, HostPort::DNS), names))
 }

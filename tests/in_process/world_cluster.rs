@@ -19,7 +19,7 @@ mod guide {
         world.kill_instance(ServiceName::Central, 1).await?;
         world.kill_instance(ServiceName::Producer, world.leading_producer().await?).await?;
         let zone = world.api().create_zone("example.org.").await?;
-        world.zone_reaches(&zone.id, Status::Active).await
+        world.await_zone(&zone.id, Status::Active).await
     }
 }
 

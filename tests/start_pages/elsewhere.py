@@ -81,6 +81,7 @@ ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
     Place(TESTING, "Make requests fail"): (USER_CRATE, is_copied),
     Place(TESTING, "Slow down a name server"): (USER_CRATE, is_copied),
     Place(TESTING, "Share a world between tests"): (USER_CRATE, is_copied),
+    Place(TESTING, "With the binary"): ("tests/servers/standalone/client_crate/ephemeral.rs", is_copied),
     Place(TESTING, "In real time"): ("tests/in_process/manual.rs", is_copied),
     Place(TESTING, "On a paused clock"): ("tests/in_process/manual.rs", is_copied),
     Place(TESTING, "Configuration"): ("tests/in_process/manual.rs", is_copied),

@@ -31,6 +31,11 @@ impl Shift {
         self.0.fetch_add(micros(time), Ordering::SeqCst);
     }
 
+    #[must_use]
+    pub fn total(self) -> Duration {
+        Duration::from_micros(self.0.load(Ordering::SeqCst).unsigned_abs())
+    }
+
     pub fn clear(self) {
         self.0.store(0, Ordering::SeqCst);
     }

@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::Command;
-use crate::http::intercept::{Effect, ReceivedRequest, Selector};
-use crate::http::path_pattern;
+use crate::dns::fake_server::{FakeServer, ReceivedQuery, ServerBehaviour};
+use crate::http::intercept::{Effect, Outcome, ReceivedRequest, Response, Selector, UnusedFault};
 
 /// Ten years, so that many skips still give a date that the API can print.
 const MAX_SKIP_SECONDS: f64 = 3650.0 * 86_400.0;
@@ -25,6 +25,15 @@ struct Members(Map<String, Value>);
 enum Mode {
     Normal,
     Held,
+    Failing,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Behaviour {
+    Normal,
+    Silent,
+    Refusing,
     Failing,
 }
 
@@ -46,22 +55,36 @@ impl Members {
     fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, String> {
         self.optional(name)?.ok_or_else(|| format!("{name} is missing"))
     }
+
+    fn duration(&self, name: &str) -> Result<Option<Duration>, String> {
+        match self.optional(name)? {
+            Some(millis) if millis > MAX_DELAY_MS => Err(format!("{name} must be at most {MAX_DELAY_MS}")),
+            millis => Ok(millis.map(Duration::from_millis)),
+        }
+    }
 }
 
 pub(super) fn fault(body: &[u8]) -> Result<(Selector, Effect), String> {
-    let known = ["method", "path", "times", "skip", "status", "headers", "body", "delay_ms", "lose_response"];
-    let members = Members::parse(body, &known)?;
-    let method = members.required::<String>("method")?.to_ascii_uppercase();
+    let choice = ["method", "path", "project", "query", "body_contains", "times", "skip"];
+    let outcome = ["status", "headers", "body", "carry_out", "delay_ms", "lose_response"];
+    let members = Members::parse(body, &[choice.as_slice(), &outcome].concat())?;
+    let method = members.optional::<String>("method")?.map(|method| {
+        method
+            .to_ascii_uppercase()
+            .parse::<Method>()
+            .map_err(|_| format!("method: {method:?} is no HTTP method"))
+    });
     let selector = Selector {
-        method: method.parse::<Method>().map_err(|_| format!("method: {method:?} is no HTTP method"))?,
-        pattern: members.required("path")?,
+        project: members.optional("project")?,
+        query: members.optional::<BTreeMap<_, _>>("query")?.into_iter().flatten().collect(),
+        body_contains: members.optional("body_contains")?,
         skip: members.optional("skip")?.unwrap_or(0),
-        times: members.optional("times")?.unwrap_or(usize::MAX),
+        times: members.optional("times")?,
+        ..Selector::of_route(method.transpose()?, &members.required::<String>("path")?)?
     };
-    if selector.times == 0 {
+    if selector.times == Some(0) {
         return Err("times must be at least 1".into());
     }
-    path_pattern::check_route(&selector.method, &selector.pattern)?;
     Ok((selector, effect(&members)?))
 }
 
@@ -72,18 +95,46 @@ fn effect(members: &Members) -> Result<Effect, String> {
     if status.is_none() && (headers.is_some() || body.is_some()) {
         return Err("headers and body need a status".into());
     }
-    let loses_response = members.optional("lose_response")?.unwrap_or(false);
-    match (status, members.optional("delay_ms")?, loses_response) {
-        (Some(status @ 200..=599), None, false) => {
+    let delay = members.duration("delay_ms")?;
+    let carries_out = members.optional("carry_out")?.unwrap_or(false);
+    let outcome = match (status, members.optional("lose_response")?.unwrap_or(false)) {
+        (Some(status @ 200..=599), false) => {
             let headers = headers.iter().flatten().map(|(name, value)| (name.as_str(), value.as_str()));
-            Effect::respond(status, &Vec::from_iter(headers), body.as_deref())
+            Response::new(status, &Vec::from_iter(headers), body.as_deref())?.into_outcome(carries_out)
         }
-        (Some(_), None, false) => Err("status must be from 200 to 599".into()),
-        (None, Some(millis @ 0..=MAX_DELAY_MS), false) => Ok(Effect::Delay(Duration::from_millis(millis))),
-        (None, Some(_), false) => Err(format!("delay_ms must be at most {MAX_DELAY_MS}")),
-        (None, None, true) => Ok(Effect::LoseResponse),
-        _ => Err("give exactly one of status, delay_ms and lose_response".into()),
+        (Some(_), false) => return Err("status must be from 200 to 599".into()),
+        (Some(_), true) => {
+            return Err(
+                "a lost response has no status; for an error after the write, give status and carry_out"
+                    .into(),
+            );
+        }
+        (None, true) => Outcome::LoseResponse,
+        (None, false) if delay.is_some() => Outcome::Pass,
+        (None, false) => return Err("give status, delay_ms or lose_response".into()),
+    };
+    Ok(Effect { outcome, delay: delay.unwrap_or_default() })
+}
+
+/// Changes nothing unless the whole body is valid.
+pub(super) fn change_nameserver(server: &FakeServer, body: &[u8]) -> Result<(), String> {
+    let members = Members::parse(body, &["lag_ms", "behaviour"])?;
+    let (lag, behaviour) = (members.duration("lag_ms")?, members.optional("behaviour")?);
+    if lag.is_none() && behaviour.is_none() {
+        return Err("give lag_ms or behaviour".into());
     }
+    if let Some(lag) = lag {
+        server.lag(lag);
+    }
+    if let Some(behaviour) = behaviour {
+        server.behave(match behaviour {
+            Behaviour::Normal => ServerBehaviour::Normal,
+            Behaviour::Silent => ServerBehaviour::Silent,
+            Behaviour::Refusing => ServerBehaviour::Refusing,
+            Behaviour::Failing => ServerBehaviour::Failing,
+        });
+    }
+    Ok(())
 }
 
 pub(super) fn publishing(body: &[u8]) -> Result<Command, String> {
@@ -102,9 +153,18 @@ pub(super) fn skip(body: &[u8]) -> Result<Command, String> {
     Ok(Command::SkipTime(Duration::from_secs_f64(seconds)))
 }
 
-pub(super) fn faults(faults: &[Selector]) -> Value {
-    let faults = faults.iter().map(|fault| json!({ "method": fault.method.as_str(), "path": fault.pattern }));
+pub(super) fn faults(faults: &[UnusedFault]) -> Value {
+    let faults = faults.iter().map(|fault| {
+        let Selector { method, pattern, times, .. } = &fault.selector;
+        let method = method.as_ref().map(Method::as_str);
+        json!({ "method": method, "path": pattern, "times": times, "fired": fault.fired, "message": fault.to_string() })
+    });
     json!({ "faults": Vec::from_iter(faults) })
+}
+
+pub(super) fn queries(queries: &[ReceivedQuery]) -> Value {
+    let query = |query: &ReceivedQuery| json!({ "time_ms": query.time.millis(), "name": query.name, "type": query.kind.to_string() });
+    json!({ "queries": Vec::from_iter(queries.iter().map(query)) })
 }
 
 pub(super) fn requests(requests: &[ReceivedRequest]) -> Value {
@@ -141,8 +201,9 @@ mod tests {
             (r#""status": 100"#, "from 200 to 599"),
             (r#""status": 503, "times": 0"#, "at least 1"),
             (r#""status": 503, "skip": -1"#, "skip: invalid value"),
-            (r#""status": 503, "delay_ms": 1"#, "exactly one"),
-            (r#""lose_response": false"#, "exactly one"),
+            (r#""status": 504, "lose_response": true"#, "give status and carry_out"),
+            (r#""carry_out": true"#, "give status, delay_ms or lose_response"),
+            (r#""status": 503, "query": "name=a""#, "query: invalid type"),
             (r#""delay_ms": 1, "body": "x""#, "need a status"),
             (r#""delay_ms": 3600001"#, "at most"),
             (r#""status": 429, "headers": {"Retry After": "1"}"#, "invalid header name"),

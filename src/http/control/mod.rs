@@ -1,7 +1,8 @@
 //! The control port of `ordain dev --ephemeral`. `openapi.yaml` describes its operations.
 //!
 //! Invariants:
-//! - It listens on loopback, and refuses every request that a web page can make a browser send.
+//! - By default it listens on loopback, and refuses every request that a web page can make a browser send. On a given
+//!   address it refuses every request without the token, which a web page does not know.
 //! - It only translates HTTP. What a control does is decided in the code that a test world uses too.
 
 mod bodies;
@@ -12,18 +13,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::http::StatusCode;
-use actix_web::http::header::{HOST, HeaderMap, ORIGIN};
+use actix_web::http::header::{HOST, HeaderMap, HeaderValue, ORIGIN};
 use actix_web::middleware::from_fn;
 use actix_web::{App, HttpRequest, HttpResponse, HttpServer, web};
+use ordain_domain::auth::static_token::SecretToken;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::publishing::Publishing;
 use serde_json::{Value, json};
+use subtle::ConstantTimeEq as _;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::Interceptor;
+use super::auth::AUTH_TOKEN;
 use super::middleware::connections::{Connections, in_use};
 use super::server::DISCONNECT_TIMEOUT;
+use crate::dns::fake_server::FakeServer;
 
 const DOCUMENT: &str = include_str!("openapi.yaml");
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -38,7 +43,9 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Command {
     SetPublishing(Publishing),
+    AwaitServed,
     SkipTime(Duration),
+    SaveSeed,
     Reset,
 }
 
@@ -49,17 +56,24 @@ type Job = (Command, oneshot::Sender<Result<Timestamp, String>>);
 #[derive(Debug)]
 struct Port {
     interceptor: Interceptor,
+    nameservers: Vec<FakeServer>,
+    token: Option<SecretToken>,
     commands: mpsc::Sender<Job>,
 }
 
 #[derive(Debug)]
 struct Refusal(StatusCode, String);
 
-/// Serves a free port of loopback until the actix system ends.
-pub(crate) fn serve(interceptor: Interceptor) -> io::Result<(SocketAddr, Commands)> {
+/// Serves the given address with its token, or else a free port of loopback, until the actix system ends.
+pub(crate) fn serve(
+    interceptor: Interceptor,
+    nameservers: Vec<FakeServer>,
+    given: Option<(SocketAddr, SecretToken)>,
+) -> io::Result<(SocketAddr, Commands)> {
     let (commands, receiver) = mpsc::channel(MAX_QUEUED_COMMANDS);
-    let port = web::Data::new(Port { interceptor, commands });
-    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let (address, token) = given.unzip();
+    let port = web::Data::new(Port { interceptor, nameservers, token, commands });
+    let listener = std::net::TcpListener::bind(address.unwrap_or((Ipv4Addr::LOCALHOST, 0).into()))?;
     let address = listener.local_addr()?;
     let app =
         move || App::new().app_data(port.clone()).default_service(web::to(answer)).wrap(from_fn(in_use));
@@ -91,16 +105,16 @@ async fn answer(port: web::Data<Port>, request: HttpRequest, payload: web::Paylo
 
 impl Port {
     async fn handle(&self, request: &HttpRequest, payload: web::Payload) -> Result<Option<Value>, Refusal> {
-        if may_be_from_web_page(request.headers()) {
-            let rule = "send no Origin or Sec-Fetch-Site, and use the host 127.0.0.1 or localhost";
-            return Err(Refusal(StatusCode::FORBIDDEN, format!("web pages cannot use the controls; {rule}")));
-        }
+        self.check_access(request.headers())?;
         let read = timeout(CLIENT_TIMEOUT, payload.to_bytes_limited(MAX_BODY_BYTES)).await;
         let late = |_| Refusal(StatusCode::REQUEST_TIMEOUT, "the body has not arrived in time".into());
         let body = match read.map_err(late)? {
             Ok(read) => read.map_err(|error| bad_request(error.to_string()))?,
             Err(_) => return Err(bad_request(format!("the body has more than {MAX_BODY_BYTES} bytes"))),
         };
+        if let Some(rest) = request.path().strip_prefix("/nameservers/") {
+            return self.handle_nameserver(request, rest, &body);
+        }
         match (request.method().as_str(), request.path()) {
             ("GET", "/openapi.json") => return document().map(Some),
             ("GET", "/faults/unused") => return Ok(Some(bodies::faults(&self.interceptor.unused_faults()))),
@@ -117,11 +131,56 @@ impl Port {
                 let now = self.run(bodies::skip(&body).map_err(bad_request)?).await?;
                 return Ok(Some(json!({ "time_ms": now.millis() })));
             }
-            ("POST", "/reset") => _ = self.run(Command::Reset).await?,
-            (method, path) => {
-                let message = format!("there is no control {method} {path}; /openapi.json lists them");
-                return Err(Refusal(StatusCode::NOT_FOUND, message));
+            ("POST", "/publishing/wait") => {
+                self.run(Command::AwaitServed)
+                    .await
+                    .map_err(|Refusal(_, why)| Refusal(StatusCode::CONFLICT, why))?;
             }
+            ("DELETE", "/sessions") => self.interceptor.end_sessions(),
+            ("POST", "/seed") => _ = self.run(Command::SaveSeed).await?,
+            ("POST", "/reset") => _ = self.run(Command::Reset).await?,
+            _ => return Err(no_such_control(request)),
+        }
+        Ok(None)
+    }
+
+    fn check_access(&self, headers: &HeaderMap) -> Result<(), Refusal> {
+        let given = headers.get(AUTH_TOKEN).map(HeaderValue::as_bytes).unwrap_or_default();
+        match &self.token {
+            Some(token) if !bool::from(token.reveal().as_bytes().ct_eq(given)) => {
+                let rule = "with --control, the controls need the server's token in X-Auth-Token";
+                Err(Refusal(StatusCode::UNAUTHORIZED, rule.into()))
+            }
+            None if may_be_from_web_page(headers) => {
+                let rule = "send no Origin or Sec-Fetch-Site, and use the host 127.0.0.1 or localhost, or start with --control";
+                Err(Refusal(StatusCode::FORBIDDEN, format!("web pages cannot use the controls; {rule}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// `rest` is the path after `/nameservers/`.
+    fn handle_nameserver(
+        &self,
+        request: &HttpRequest,
+        rest: &str,
+        body: &[u8],
+    ) -> Result<Option<Value>, Refusal> {
+        let (number, part) = rest.split_once('/').unwrap_or((rest, ""));
+        let index = number.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
+        let Some(server) = index.and_then(|index| self.nameservers.get(index)) else {
+            let known =
+                format!("--nameservers gave this server {}, and numbers start at 1", self.nameservers.len());
+            return Err(Refusal(
+                StatusCode::NOT_FOUND,
+                format!("there is no fake name server {number}: {known}"),
+            ));
+        };
+        match (request.method().as_str(), part) {
+            ("GET", "queries") => return Ok(Some(bodies::queries(&server.received_queries()))),
+            ("DELETE", "queries") => server.clear_queries(),
+            ("PATCH", "") => bodies::change_nameserver(server, body).map_err(bad_request)?,
+            _ => return Err(no_such_control(request)),
         }
         Ok(None)
     }
@@ -151,6 +210,12 @@ const fn bad_request(message: String) -> Refusal {
     Refusal(StatusCode::BAD_REQUEST, message)
 }
 
+fn no_such_control(request: &HttpRequest) -> Refusal {
+    let message =
+        format!("there is no control {} {}; /openapi.json lists them", request.method(), request.path());
+    Refusal(StatusCode::NOT_FOUND, message)
+}
+
 fn document() -> Result<Value, Refusal> {
     let mut document: Value = serde_yaml_ng::from_str(DOCUMENT)
         .map_err(|error| Refusal(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
@@ -172,12 +237,14 @@ fn may_be_from_web_page(headers: &HeaderMap) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ordain_runtime::clock::Shift;
+
     use super::*;
 
     #[actix_rt::test]
     async fn unfinished_body_times_out() {
         use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-        let (address, _commands) = serve(Interceptor::default()).unwrap();
+        let (address, _commands) = serve(Interceptor::new(Shift::default()), Vec::new(), None).unwrap();
         let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
         let request = b"POST /faults HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n{";
         stream.write_all(request).await.unwrap();

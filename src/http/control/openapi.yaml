@@ -5,7 +5,7 @@ info:
   version: ''
   description: >-
     Lets a test inject faults into the API of `ordain dev --ephemeral`, and read what its client has sent.
-    A request from a web page gets 403.
+    A request from a web page gets 403. With `--control`, a request without the server's token in `X-Auth-Token` gets 401.
 paths:
   /faults:
     post:
@@ -28,7 +28,7 @@ paths:
   /faults/unused:
     get:
       operationId: listUnusedFaults
-      summary: Lists the faults that no request has met
+      summary: Lists the faults that have never fired, or less often than their times
       responses:
         '200':
           description: The faults, oldest first
@@ -61,8 +61,65 @@ paths:
           application/json:
             schema: { $ref: '#/components/schemas/Publishing' }
       responses:
-        '204': { description: The mode applies to all changes that are not ACTIVE yet }
+        '204':
+          description: >-
+            The mode applies to all changes that are not ACTIVE yet. With normal, they are served, unless that takes
+            over three seconds.
         '400': { $ref: '#/components/responses/Refusal' }
+        '500': { $ref: '#/components/responses/Refusal' }
+  /publishing/wait:
+    post:
+      operationId: waitUntilServed
+      summary: Waits until the name servers serve all changes. It fails after a minute, or if publishing is not normal
+      responses:
+        '204': { description: No zone has a change that is not served }
+        '409': { $ref: '#/components/responses/Refusal' }
+  /sessions:
+    delete:
+      operationId: endSessions
+      summary: Ends the sessions that clients have got at auth_url, as their expiry after an hour does
+      responses:
+        '204': { description: 'Their tokens get 401, and a new sign-in with the same credential works' }
+  /nameservers/{number}:
+    parameters:
+      - $ref: '#/components/parameters/Number'
+    patch:
+      operationId: changeNameserver
+      summary: Makes a fake name server lag, fail or work again
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Nameserver' }
+      responses:
+        '204': { description: The change is in force }
+        '400': { $ref: '#/components/responses/Refusal' }
+        '404': { $ref: '#/components/responses/Refusal' }
+  /nameservers/{number}/queries:
+    parameters:
+      - $ref: '#/components/parameters/Number'
+    get:
+      operationId: listQueries
+      summary: Lists the last 100 000 queries to a fake name server, without Ordain's own
+      responses:
+        '200':
+          description: The queries, in their order of arrival
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Queries' }
+        '404': { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: clearQueries
+      summary: Empties the list of a fake name server's queries
+      responses:
+        '204': { description: The list is empty }
+        '404': { $ref: '#/components/responses/Refusal' }
+  /seed:
+    post:
+      operationId: saveSeed
+      summary: Keeps the present data, such as zones, tokens and quotas, and the skipped time, for every later reset
+      responses:
+        '204': { description: The state is saved }
         '500': { $ref: '#/components/responses/Refusal' }
   /time/skip:
     post:
@@ -93,8 +150,9 @@ paths:
     post:
       operationId: reset
       summary: >-
-        Returns to the data and the clock of the start, without faults or requests, and with normal publishing.
-        It closes all connections to the API and to DNS. Ports and the token stay
+        Returns to the data and the clock of the seed, or else of the start, without faults, requests or queries, and
+        with normal publishing and name servers. It closes all connections to the API and to DNS. Ports, the token
+        and sessions stay
       responses:
         '204': { description: The server is ready again }
         '500': { $ref: '#/components/responses/Refusal' }
@@ -109,6 +167,13 @@ paths:
             application/json:
               schema: { type: object, additionalProperties: true }
 components:
+  parameters:
+    Number:
+      name: number
+      in: path
+      required: true
+      description: One of the servers of `--nameservers`.
+      schema: { type: integer, minimum: 1 }
   responses:
     Refusal:
       description: The message names the cause
@@ -122,14 +187,26 @@ components:
               message: { type: string }
   schemas:
     Fault:
-      description: It has exactly one of status, delay_ms and lose_response.
+      description: It has status or lose_response, or delay_ms alone or with one of them.
       type: object
-      required: [method, path]
+      required: [path]
       properties:
-        method: { type: string }
+        method:
+          type: string
+          description: By default, every method matches.
         path:
           type: string
           description: A path of the API without a query. `*` stands for one segment, and a final `**` for the rest.
+        project:
+          type: string
+          description: Matches only callers of this project.
+        query:
+          type: object
+          additionalProperties: { type: string }
+          description: Matches only a query that has all these parameters, with these decoded values.
+        body_contains:
+          type: string
+          description: Matches only a body that has this text in its first 64 KiB.
         times:
           type: integer
           minimum: 1
@@ -142,7 +219,12 @@ components:
           type: integer
           minimum: 200
           maximum: 599
-          description: Answers with this status. The request is not carried out.
+          description: >-
+            Answers with this status. As with a real error, python-designateclient gets 503 or 400 in place of a 4xx
+            that it would take for success, such as 429, unless there is a body.
+        carry_out:
+          type: boolean
+          description: With status, carries the request out nevertheless. By default, it is not.
         headers:
           type: object
           additionalProperties: { type: string }
@@ -154,7 +236,7 @@ components:
           type: integer
           minimum: 0
           maximum: 3600000
-          description: Carries the request out, and holds its response back.
+          description: Holds back the response, or the closing of the connection. The request itself is not delayed.
         lose_response:
           type: boolean
           description: Carries the request out, and closes the connection without a response.
@@ -166,10 +248,38 @@ components:
           type: array
           items:
             type: object
-            required: [method, path]
+            required: [method, path, times, fired, message]
             properties:
-              method: { type: string }
+              method: { type: [string, 'null'] }
               path: { type: string }
+              times: { type: [integer, 'null'] }
+              fired: { type: integer }
+              message: { type: string }
+    Nameserver:
+      type: object
+      properties:
+        lag_ms:
+          type: integer
+          minimum: 0
+          maximum: 3600000
+          description: Each later change is served this late.
+        behaviour:
+          type: string
+          enum: [normal, silent, refusing, failing]
+          description: The last two answer REFUSED and SERVFAIL. Only a normal server takes changes.
+    Queries:
+      type: object
+      required: [queries]
+      properties:
+        queries:
+          type: array
+          items:
+            type: object
+            required: [time_ms, name, type]
+            properties:
+              time_ms: { type: integer }
+              name: { type: string, description: 'Absolute, and in lower case.' }
+              type: { type: string }
     Requests:
       type: object
       required: [requests]

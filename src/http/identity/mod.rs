@@ -2,7 +2,8 @@
 //! mounted unless Ordain itself uses Keystone. Keystone documents these routes, so they are not in `/openapi.json`.
 //!
 //! Invariants:
-//! - Nothing is stored. The client gets its own token back, which therefore keeps its rules, networks and expiry.
+//! - Nothing is stored. The client gets its own token back, which therefore keeps its rules, networks and expiry. Only a
+//!   server for tests wraps it in a session of one hour, so that a client's second sign-in can be tested.
 //! - No log line or response body contains any part of the request's body.
 //! - There is no DELETE, because a client that signs out would destroy a permanent token.
 
@@ -15,7 +16,7 @@ use actix_web::guard::fn_guard;
 use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderMap, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::{DefaultHeaders, NormalizePath};
-use actix_web::{HttpRequest, HttpResponse, ResponseError as _, web};
+use actix_web::{HttpMessage as _, HttpRequest, HttpResponse, ResponseError as _, web};
 use ordain_domain::time::Timestamp;
 use serde_json::json;
 
@@ -24,6 +25,7 @@ use super::Api;
 use super::auth::{AUTH_TOKEN, noauth};
 use super::error::{ApiError, json, keystone_members};
 use super::extract::body::Streamed;
+use super::middleware::intercept::Sessions;
 use super::middleware::pipeline::ACCESS_LOG;
 use super::routes::Routes;
 use super::settings::MAX_SIGN_IN_BYTES;
@@ -104,12 +106,17 @@ async fn show_token(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
 
 async fn answer(api: &Api, request: &HttpRequest, given: &SignIn, status: StatusCode) -> HandlerResult {
     let base = api.public_url(request)?;
-    let body = match api.verify_secret(request.head(), &given.secret).await {
+    let sessions = request.extensions().get::<Sessions>().cloned();
+    let session = sessions.map(|sessions| sessions.sign_in(&given.secret)).transpose();
+    let session =
+        session.map_err(|_| unauthorized("The session has ended; sign in again with the credential"))?;
+    let secret = session.as_ref().map_or(&given.secret, |session| &session.credential);
+    let (holder, mut issued_at, mut expires_at) = match api.verify_secret(request.head(), secret).await {
         Ok(Some(verified)) => {
             given.check_scope(verified.identity.project.as_ref()).map_err(unauthorized)?;
-            view::token(&verified.identity, verified.issued_at, verified.expires_at, &base)
+            (verified.identity.clone(), verified.issued_at, verified.expires_at)
         }
-        Ok(None) => view::token(&noauth::claimed(&HeaderMap::new()), Timestamp::default(), None, &base),
+        Ok(None) => (noauth::claimed(&HeaderMap::new()), Timestamp::default(), None),
         Err(ApiError::Unauthorized(_)) => {
             return Err(unauthorized(
                 "The secret must be a token from `ordain token create` that is still valid",
@@ -118,8 +125,15 @@ async fn answer(api: &Api, request: &HttpRequest, given: &SignIn, status: Status
         Err(error) => return Err(error),
     };
     // Without authentication, the secret can be any text.
-    let token = HeaderValue::from_str(&given.secret).ok().filter(|token| !token.is_empty());
-    let token = token.unwrap_or(HeaderValue::from_static("noauth"));
+    let is_usable = !secret.is_empty() && HeaderValue::from_str(secret).is_ok();
+    let mut token = if is_usable { secret.clone() } else { String::from("noauth") };
+    if let Some(mut session) = session {
+        session.credential = token;
+        token = session.token();
+        issued_at = session.issued_at;
+        expires_at = expires_at.into_iter().chain([session.expires_at()]).min();
+    }
+    let body = view::token(&holder, issued_at, expires_at, &base);
     Ok(json(HttpResponse::build(status).insert_header((SUBJECT_TOKEN, token)), &body))
 }
 

@@ -6,7 +6,7 @@ pub(crate) mod forwarded;
 pub(crate) mod intercept;
 pub(super) mod kind;
 mod observe;
-pub(crate) mod path_pattern;
+mod path_pattern;
 mod peer_user;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;

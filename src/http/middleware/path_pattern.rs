@@ -15,7 +15,7 @@ pub(crate) fn check_syntax(pattern: &str) -> Result<(), String> {
 }
 
 /// Also refuses a pattern that no operation of the API fits, because a test would pass without its fault.
-pub(crate) fn check_route(method: &Method, pattern: &str) -> Result<(), String> {
+pub(crate) fn check_route(method: Option<&Method>, pattern: &str) -> Result<(), String> {
     check_syntax(pattern)?;
     let tables = [
         root::routes(),
@@ -33,9 +33,8 @@ pub(crate) fn check_route(method: &Method, pattern: &str) -> Result<(), String> 
     if methods.is_empty() {
         return Err(format!("cannot intercept {pattern:?}: the API has no such path; most begin with /v2"));
     }
-    if method == Method::OPTIONS || methods.contains(&method.as_str()) {
-        return Ok(());
-    }
+    let is_taken = |method: &&Method| *method == Method::OPTIONS || methods.contains(&method.as_str());
+    let Some(method) = method.filter(|method| !is_taken(method)) else { return Ok(()) };
     Err(format!("cannot intercept {method} {pattern:?}: that path takes only {}", methods.join(", ")))
 }
 
@@ -133,7 +132,7 @@ mod tests {
             (Method::PATCH, "/v2/zones/*/recordsets/*", Some("takes only DELETE, GET, PUT")),
             (Method::GET, "/v2/zones/{id}", Some("with * for one segment")),
         ] {
-            match (check_route(&method, pattern), refusal) {
+            match (check_route(Some(&method), pattern), refusal) {
                 (Err(message), Some(refusal)) => assert!(message.contains(refusal), "{message}"),
                 (outcome, _) => assert_eq!(outcome.err().as_deref(), refusal, "{method} {pattern}"),
             }

@@ -24,6 +24,9 @@ use super::routes::Routes;
 use super::v2::HandlerResult;
 use crate::transport::{Fault, FaultCode};
 
+/// The header in which the clients of PowerDNS send their token.
+pub(super) const API_KEY: &str = "x-api-key";
+
 /// The path of the only server.
 const SERVER: &str = "/api/v1/servers/localhost";
 /// The release of PowerDNS that the tests compare with. Clients parse it, and adapt to it.
@@ -67,7 +70,7 @@ pub(super) fn routes() -> Routes {
 
 pub(super) fn scope() -> impl HttpServiceFactory + use<> {
     web::scope("/api")
-        .app_data(Protocol { token_header: "x-api-key", respond: error::respond })
+        .app_data(Protocol { token_header: API_KEY, respond: error::respond })
         .wrap(from_fn(pipeline::run))
         .configure(|config| routes().register(config))
         .default_service(web::to(not_implemented))

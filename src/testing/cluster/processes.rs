@@ -15,12 +15,13 @@ use ordain_config::{Settings, TransportKind};
 use tokio::runtime::Handle;
 
 use crate::deployment::ServiceName::{self, Api, Central, Mdns, Producer, Worker};
+use crate::deployment::mdns_handle::MdnsHandle;
 use crate::deployment::{Dependencies, Deployment, Services, StartError, controls};
 use crate::http::ServerHandle;
 use crate::testing::liveness::CoordinatorLink;
 use crate::testing::liveness::Liveness;
 use crate::testing::liveness::ProcessExchange;
-use crate::testing::net::{MdnsHandle, WorldNet};
+use crate::testing::net::WorldNet;
 use crate::testing::{Spec, real_time};
 use crate::transport::{Address, Endpoint, Fault, Inbox, Parcel, Payload, Serving, Transport};
 

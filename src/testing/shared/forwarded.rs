@@ -70,6 +70,12 @@ impl SharedWorld {
         self.with(async move |world| world.set_publishing(mode).await)
     }
 
+    /// Waits until the name servers serve all changes. See [`World::wait_until_served`].
+    #[track_caller]
+    pub fn wait_until_served(&self) -> Call<()> {
+        self.with(async move |world| world.wait_until_served().await)
+    }
+
     /// Advances the wall clock, and runs the periodic tasks. See [`World::skip_time`].
     #[track_caller]
     pub fn skip_time(&self, time: Duration) -> Call<()> {

@@ -138,7 +138,22 @@ impl SharedWorld {
     #[track_caller]
     pub fn intercept_route(&self, method: Method, path: &str) -> Result<Intercept, WorldError> {
         let caller = Location::caller();
-        Intercept::of_route(&self.endpoints.interceptor, method, path).map_err(|error| error.at(caller))
+        Intercept::of_route(&self.endpoints.interceptor, Some(method), path).map_err(|error| error.at(caller))
+    }
+
+    /// Like [`Self::intercept_route`], for every method.
+    ///
+    /// # Errors
+    /// If the API has no such path.
+    #[track_caller]
+    pub fn intercept_path(&self, path: &str) -> Result<Intercept, WorldError> {
+        let caller = Location::caller();
+        Intercept::of_route(&self.endpoints.interceptor, None, path).map_err(|error| error.at(caller))
+    }
+
+    /// Ends the sessions of all clients. See [`World::end_sessions`].
+    pub fn end_sessions(&self) {
+        self.endpoints.interceptor.end_sessions();
     }
 
     /// Checks that a request has met each fault.

@@ -53,6 +53,12 @@ impl SecretToken {
         Self(format!("{API_PREFIX}{}", URL_SAFE_NO_PAD.encode(random)))
     }
 
+    /// A token that a test has chosen for its ephemeral server. `None` if no header could carry it as a static token.
+    pub fn chosen(text: &str) -> Option<Self> {
+        let is_usable = (1..=256).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+        (is_usable && !Self::is_for_api(text)).then(|| Self(text.to_owned()))
+    }
+
     /// Whether `token` has the form of [`Self::for_api`]. A static token can begin alike by chance, but is shorter.
     pub fn is_for_api(token: &str) -> bool {
         token.strip_prefix(API_PREFIX).is_some_and(|rest| rest.len() >= ENCODED_LENGTH)

@@ -27,7 +27,6 @@ mod bind9;
 mod catalog;
 mod designate;
 mod fake;
-#[cfg(feature = "testing")]
 mod fake_server;
 pub(crate) mod guard;
 mod infoblox;
@@ -342,6 +341,15 @@ impl Backends {
     ) -> Self {
         self.factories.insert(driver.to_owned(), Arc::new(factory));
         self.custom.insert(driver.to_owned());
+        self
+    }
+
+    /// Adds the drivers that `other` has got through [`Self::with`].
+    #[cfg(feature = "testing")]
+    pub(crate) fn with_custom_of(mut self, other: &Self) -> Self {
+        let custom = other.factories.iter().filter(|(driver, _)| other.custom.contains(*driver));
+        self.factories.extend(custom.map(|(driver, factory)| (driver.clone(), Arc::clone(factory))));
+        self.custom.extend(other.custom.iter().cloned());
         self
     }
 

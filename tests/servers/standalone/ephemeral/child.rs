@@ -58,3 +58,13 @@ fn server_ends_with_its_parent_and_leaves_no_files() {
     drop(parent);
     until("the server to remove its files", || count_files() == 0);
 }
+
+#[test]
+fn server_ends_when_its_output_is_closed() {
+    // As behind `npm exec`, the server's parent stays.
+    let (mut server, api) =
+        Running::start(Command::new(PROGRAM).args(["dev", "--ephemeral", "--exit-with-parent"]));
+    api.get("/v2/zones").is(200);
+    drop(server.0.stdout.take());
+    assert!(until_some("the exit", || server.0.try_wait().unwrap()).success());
+}

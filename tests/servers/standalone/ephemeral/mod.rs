@@ -2,6 +2,8 @@
 
 mod child;
 mod controls;
+mod port;
+mod subject;
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpStream};

@@ -384,6 +384,14 @@ pub async fn pending(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
     tx.rows(sql, Vec::new()).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
+/// The name of a zone whose last change the name servers lack, for a test that waits. A secondary zone's ERROR does not
+/// count, because it may concern its master.
+pub async fn first_unserved(tx: &mut dyn Tx) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT name FROM zones WHERE deleted = '0' \
+               AND (status = 'PENDING' OR (status = 'ERROR' AND kind <> 'SECONDARY')) LIMIT 1";
+    tx.rows(sql, Vec::new()).await?.pop().map(|mut row| row.text("name")).transpose()
+}
+
 /// Counts a pool's zones, including those being deleted but not its catalog.
 pub async fn count_in_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<u64, StoreError> {
     let sql =

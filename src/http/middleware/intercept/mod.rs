@@ -5,33 +5,38 @@
 //! - It sees only requests that arrive on a socket, so never those of a world's own client.
 //! - A request is listed before its client can see any response.
 
+mod faults;
+mod sessions;
+
 use std::fmt;
 use std::net::Shutdown;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
-use actix_web::http::header::HeaderMap;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage as _, HttpResponse, web};
-use bytes::Bytes;
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use ordain_domain::auth::identity::Identity;
-use ordain_domain::ids::RequestId;
+use ordain_domain::ids::{ProjectId, RequestId};
 use ordain_domain::time::Timestamp;
-use ordain_runtime::clock::Clock;
+use ordain_runtime::clock::{Clock, Shift};
 use parking_lot::Mutex;
 use serde_json::json;
 
+use self::faults::{Arrival, Faults};
+pub(crate) use self::faults::{Effect, Outcome, Response, Selector, UnusedFault};
+pub(in crate::http) use self::sessions::Sessions;
 use super::connections::Connection;
-use super::path_pattern::matches;
 use super::pipeline::{is_designateclient, status_for_designateclient};
 use crate::http::Api;
-use crate::http::error::REQUEST_ID;
+use crate::http::auth::AUTH_TOKEN;
+use crate::http::error::{ApiError, REQUEST_ID};
+use crate::http::powerdns::API_KEY;
 
 const MESSAGE: &str = "A test made this request fail, with an injected fault";
 const MAX_REQUESTS: usize = 100_000;
@@ -81,13 +86,16 @@ impl fmt::Debug for ReceivedRequest {
     }
 }
 
-/// The faults and the received requests of one deployment. Clones share them.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Interceptor(Arc<Mutex<State>>);
+/// The faults, the sessions and the received requests of one deployment. Clones share them.
+#[derive(Debug, Clone)]
+pub(crate) struct Interceptor {
+    state: Arc<Mutex<State>>,
+    sessions: Sessions,
+}
 
 #[derive(Debug, Default)]
 struct State {
-    rules: Vec<Rule>,
+    faults: Faults,
     requests: Vec<Entry>,
     /// The size of `requests`. It is shared with those whose bodies are still arriving.
     bytes: Arc<AtomicUsize>,
@@ -100,44 +108,6 @@ impl State {
 }
 
 type Entry = Arc<Mutex<ReceivedRequest>>;
-
-#[derive(Debug)]
-struct Rule {
-    selector: Selector,
-    effect: Effect,
-    has_fired: bool,
-}
-
-/// The requests that get a fault.
-#[derive(Debug, Clone)]
-pub(crate) struct Selector {
-    pub(crate) method: Method,
-    pub(crate) pattern: String,
-    /// How many matching requests pass first.
-    pub(crate) skip: usize,
-    pub(crate) times: usize,
-}
-
-#[derive(Debug, Clone)]
-pub(crate) enum Effect {
-    /// Without a body, the response is that of [`injected_error`].
-    Respond(StatusCode, HeaderMap, Option<Bytes>),
-    Delay(Duration),
-    LoseResponse,
-}
-
-impl Effect {
-    /// Answers with a JSON error of the type `injected_fault`, unless there is a `body`.
-    pub(crate) fn respond(status: u16, headers: &[(&str, &str)], body: Option<&str>) -> Result<Self, String> {
-        let code = StatusCode::from_u16(status).map_err(|_| "an HTTP status has three digits")?;
-        let mut map = HeaderMap::new();
-        for (name, value) in headers {
-            let parsed = name.parse().map_err(|_| format!("invalid header name {name:?}"))?;
-            map.append(parsed, value.parse().map_err(|_| format!("invalid header value for {name}"))?);
-        }
-        Ok(Self::Respond(code, map, body.map(|body| Bytes::from(body.to_owned()))))
-    }
-}
 
 /// An error that the request's client reads like one of the API's own.
 ///
@@ -157,27 +127,34 @@ fn injected_error(request: &ServiceRequest, status: StatusCode) -> HttpResponse 
 }
 
 impl Interceptor {
+    /// Sessions expire by the system's clock with this shift.
+    pub(crate) fn new(shift: Shift) -> Self {
+        Self { state: Arc::default(), sessions: Sessions::new(Clock::system().shifted(shift)) }
+    }
+
     pub(crate) fn add_fault(&self, selector: Selector, effect: Effect) {
-        self.0.lock().rules.push(Rule { selector, effect, has_fired: false });
+        self.state.lock().faults.add(selector, effect);
     }
 
     pub(crate) fn count_faults(&self) -> usize {
-        self.0.lock().rules.len()
+        self.state.lock().faults.count()
     }
 
-    /// The faults that no request has met.
-    pub(crate) fn unused_faults(&self) -> Vec<Selector> {
-        let state = self.0.lock();
-        state.rules.iter().filter(|rule| !rule.has_fired).map(|rule| rule.selector.clone()).collect()
+    pub(crate) fn unused_faults(&self) -> Vec<UnusedFault> {
+        self.state.lock().faults.unused()
     }
 
     pub(crate) fn clear_faults(&self) {
-        self.0.lock().rules.clear();
+        self.state.lock().faults = Faults::default();
+    }
+
+    pub(crate) fn end_sessions(&self) {
+        self.sessions.end_all();
     }
 
     /// Fails instead of returning an incomplete list.
     pub(crate) fn requests(&self) -> Result<Vec<ReceivedRequest>, String> {
-        let state = self.0.lock();
+        let state = self.state.lock();
         if state.is_full() {
             return Err(format!(
                 "recording has stopped after {MAX_REQUESTS} requests or {} MiB; clear the list earlier",
@@ -188,7 +165,7 @@ impl Interceptor {
     }
 
     pub(crate) fn clear_requests(&self) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.requests.clear();
         state.bytes = Arc::default();
     }
@@ -206,7 +183,7 @@ impl Interceptor {
             project: None,
             user: None,
         }));
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if state.is_full() {
             return entry;
         }
@@ -227,24 +204,54 @@ impl Interceptor {
         entry
     }
 
-    /// Returns the oldest fault that matches and does not skip this request, and counts its use.
-    fn take_effect(&self, method: &Method, path: &str) -> Option<Effect> {
-        let rules = &mut self.0.lock().rules;
-        rules.retain(|rule| rule.selector.times > 0 || !rule.has_fired);
-        for Rule { selector, effect, has_fired } in rules {
-            if selector.times == 0 || selector.method != method || !matches(&selector.pattern, path) {
-                continue;
-            }
-            if selector.skip > 0 {
-                selector.skip -= 1;
-                continue;
-            }
-            selector.times -= 1;
-            *has_fired = true;
-            return Some(effect.clone());
+    /// Gives the API the credential in place of a session's token. Returns false if the session has ended.
+    fn resume_session(&self, request: &mut ServiceRequest) -> bool {
+        if request.path().starts_with("/identity") {
+            // The sign-in reads its token itself, so that it can keep the session's expiry.
+            request.extensions_mut().insert(self.sessions.clone());
+            return true;
         }
-        None
+        let token = request.headers().get(AUTH_TOKEN).and_then(|token| token.to_str().ok());
+        let Some(session) = token.and_then(|token| self.sessions.resume(token)) else { return true };
+        let credential = session.ok().and_then(|session| HeaderValue::try_from(session.credential).ok());
+        let Some(credential) = credential else { return false };
+        request.headers_mut().insert(HeaderName::from_static(AUTH_TOKEN), credential);
+        true
     }
+
+    /// Finds the request's fault. Its caller and its body are read only if a fault for its route asks about them.
+    async fn take_effect(&self, api: &Api, request: &mut ServiceRequest) -> Option<Effect> {
+        let needs = self.state.lock().faults.needs(request.method(), request.path());
+        let body = if needs.body { peek_body(request).await } else { Vec::new() };
+        let header = if request.path().starts_with("/api/") { API_KEY } else { AUTH_TOKEN };
+        let caller = if needs.project { api.authenticate(request.head(), header).await.ok() } else { None };
+        let project = caller.and_then(|caller| caller.identity.project);
+        self.state.lock().faults.take_effect(&Arrival {
+            method: request.method(),
+            path: request.path(),
+            query: request.query_string(),
+            project: project.as_ref().map(ProjectId::as_str),
+            body: &String::from_utf8_lossy(&body),
+        })
+    }
+}
+
+/// Returns as much of the body as is recorded, and leaves all of it for the API.
+async fn peek_body(request: &mut ServiceRequest) -> Vec<u8> {
+    let (mut payload, mut chunks, mut start) = (request.take_payload().fuse(), Vec::new(), Vec::new());
+    while start.len() < MAX_RECORDED_BODY
+        && let Some(chunk) = payload.next().await
+    {
+        start.extend_from_slice(chunk.as_deref().unwrap_or_default());
+        let has_failed = chunk.is_err();
+        chunks.push(chunk);
+        if has_failed {
+            break;
+        }
+    }
+    request.set_payload(Payload::Stream { payload: stream::iter(chunks).chain(payload).boxed_local() });
+    start.truncate(MAX_RECORDED_BODY);
+    start
 }
 
 /// Adds the caller to the request's entry, if it is recorded.
@@ -262,52 +269,73 @@ pub(super) async fn run(
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let api = request.app_data::<web::Data<Api>>();
-    let Some(interceptor) = api.and_then(|api| api.interceptor.get().cloned()) else {
+    let Some((api, interceptor)) =
+        api.and_then(|api| api.interceptor.get().map(|one| (api.clone(), one.clone())))
+    else {
         return Ok(next.call(request).await?.map_into_boxed_body());
     };
     let entry = interceptor.record(&mut request);
-    let effect = interceptor.take_effect(request.method(), request.path());
-    let response = match &effect {
-        Some(Effect::Respond(status, headers, body)) => {
-            let mut response = match body {
-                Some(body) => HttpResponse::with_body(*status, body.clone()).map_into_boxed_body(),
-                None => injected_error(&request, *status),
-            };
-            for name in headers.keys() {
-                response.headers_mut().remove(name);
-            }
-            for (name, value) in headers {
-                response.headers_mut().append(name.clone(), value.clone());
-            }
-            // Reading the body records it, and keeps the connection usable.
-            let mut payload = request.take_payload();
-            while let Some(Ok(_)) = payload.next().await {}
-            request.into_response(response)
+    let has_ended = !interceptor.resume_session(&mut request);
+    let Effect { outcome, delay } = interceptor.take_effect(&api, &mut request).await.unwrap_or_default();
+    let injected = match &outcome {
+        Outcome::Respond(response) | Outcome::CarryOutAndRespond(response) => {
+            Some(render(&request, response))
         }
-        _ => next.call(request).await?.map_into_boxed_body(),
+        Outcome::Pass | Outcome::LoseResponse => None,
     };
-    match effect {
-        Some(Effect::Delay(time)) => tokio::time::sleep(time).await,
-        Some(Effect::LoseResponse) => {
-            let connection = response.request().conn_data::<Arc<Connection>>();
-            connection.ok_or_else(|| ErrorInternalServerError(MESSAGE))?.socket.shutdown(Shutdown::Both)?;
-            return Ok(response);
-        }
-        Some(Effect::Respond(..)) | None => {}
+    let mut response = if has_ended || matches!(outcome, Outcome::Respond(_)) {
+        // Reading the body records it, and keeps the connection usable.
+        let mut payload = request.take_payload();
+        while let Some(Ok(_)) = payload.next().await {}
+        request.into_response(session_has_ended())
+    } else {
+        next.call(request).await?.map_into_boxed_body()
+    };
+    if let Some(injected) = injected {
+        response = response.into_response(injected);
     }
-    entry.lock().status = Some(response.status().as_u16());
+    if !delay.is_zero() {
+        tokio::time::sleep(delay).await;
+    }
+    if matches!(outcome, Outcome::LoseResponse) {
+        let connection = response.request().conn_data::<Arc<Connection>>();
+        connection.ok_or_else(|| ErrorInternalServerError(MESSAGE))?.socket.shutdown(Shutdown::Both)?;
+    } else {
+        entry.lock().status = Some(response.status().as_u16());
+    }
     Ok(response)
+}
+
+fn render(request: &ServiceRequest, Response { status, headers, body }: &Response) -> HttpResponse {
+    let mut response = match body {
+        Some(body) => HttpResponse::with_body(*status, body.clone()).map_into_boxed_body(),
+        None => injected_error(request, *status),
+    };
+    for name in headers.keys() {
+        response.headers_mut().remove(name);
+    }
+    for (name, value) in headers {
+        response.headers_mut().append(name.clone(), value.clone());
+    }
+    response
+}
+
+/// The 401 of an expired token. It does not depend on the authentication, which a test may have left off.
+fn session_has_ended() -> HttpResponse {
+    ApiError::Unauthorized(HeaderValue::from_static("X-Auth-Token realm=\"ordain\""))
+        .respond(Some(RequestId::random()))
 }
 
 #[cfg(test)]
 mod tests {
     use actix_web::test::TestRequest;
+    use bytes::Bytes;
 
     use super::*;
 
     #[tokio::test]
     async fn recording_stops_at_its_limit_in_bytes_until_the_list_is_cleared() {
-        let interceptor = Interceptor::default();
+        let interceptor = Interceptor::new(Shift::default());
         let body = Bytes::from(vec![b'x'; 100_000]);
         let send = async || {
             let mut request = TestRequest::post().set_payload(body.clone()).to_srv_request();
@@ -317,7 +345,7 @@ mod tests {
         for _ in 0..3000 {
             send().await;
         }
-        assert!(interceptor.0.lock().requests.len() <= MAX_RECORDED_BYTES / MAX_RECORDED_BODY);
+        assert!(interceptor.state.lock().requests.len() <= MAX_RECORDED_BYTES / MAX_RECORDED_BODY);
         assert!(interceptor.requests().unwrap_err().contains("64 MiB"));
         interceptor.clear_requests();
         send().await;

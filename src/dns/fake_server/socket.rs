@@ -1,64 +1,101 @@
-//! Serves a fake name server's own copy of its zones on loopback, over UDP and TCP.
+//! Serves a fake name server's own copy of its zones over UDP and TCP.
 //!
-//! Invariant: the sockets stay open while services stop and start, and close with the world's thread.
+//! Invariant: the sockets stay open while services stop and start, and close with their runtime.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use hickory_proto::op::{Edns, Message, OpCode, ResponseCode};
 use hickory_proto::rr::{Name as WireName, RData, Record, RecordType};
+use ordain_domain::dns::name::Name;
+use ordain_domain::time::Timestamp;
+use ordain_runtime::clock::Clock;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use super::{FakeServer, Name};
+use super::FakeServer;
 
 /// A port that is free for TCP may be taken for UDP.
 const BIND_ATTEMPTS: usize = 20;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_CNAME_CHAIN: usize = 8;
+const MAX_RECEIVED_QUERIES: usize = 100_000;
+
+/// A query that a fake name server has received on its socket.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReceivedQuery {
+    /// The absolute name, in lower case.
+    pub name: String,
+    /// The type.
+    pub kind: RecordType,
+    /// When the query arrived, by the system's clock.
+    pub time: Timestamp,
+}
+
+/// The two sockets of a free port.
+#[derive(Debug)]
+pub(crate) struct Sockets {
+    pub(crate) address: SocketAddr,
+    listener: TcpListener,
+    socket: UdpSocket,
+}
+
+impl Sockets {
+    pub(crate) async fn bind(host: IpAddr) -> io::Result<Self> {
+        let attempt = async || {
+            let listener = TcpListener::bind((host, 0)).await?;
+            let address = listener.local_addr()?;
+            Ok(Self { address, listener, socket: UdpSocket::bind(address).await? })
+        };
+        for _ in 1..BIND_ATTEMPTS {
+            if let Ok(sockets) = attempt().await {
+                return Ok(sockets);
+            }
+        }
+        attempt().await
+    }
+
+    /// Gives the server this address, and serves it on the current runtime.
+    pub(crate) fn serve(self, server: FakeServer) {
+        let Self { address, listener, socket } = self;
+        server.address.get_or_init(|| address);
+        server.runtime.get_or_init(Handle::current);
+        tokio::spawn(serve_datagrams(server.clone(), socket));
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(serve_connection(server.clone(), stream));
+            }
+        });
+    }
+}
 
 impl FakeServer {
-    /// Where this server answers over UDP and TCP. It serves its own copy of each zone, so a resolver sees the effect of
-    /// [`Self::lag`] and [`Self::behave`].
-    ///
-    /// # Panics
-    /// Unless the world is in [real time](super::Spec::real_time).
+    /// The last 100 000 queries to its socket, answered or not, oldest first. Ordain's own checks are not among them.
     #[must_use]
-    #[track_caller]
-    #[expect(clippy::expect_used, reason = "a panic fails the test")]
-    pub fn addr(&self) -> SocketAddr {
-        *self.address.get().expect("addr needs a world with Spec::real_time")
+    pub fn received_queries(&self) -> Vec<ReceivedQuery> {
+        self.state.lock().received.iter().cloned().collect()
     }
-}
 
-/// Gives the server an address, and serves it on the current runtime.
-pub(super) async fn listen(server: FakeServer) -> io::Result<()> {
-    let mut bound = bind().await;
-    for _ in 1..BIND_ATTEMPTS {
-        if bound.is_err() {
-            bound = bind().await;
-        }
+    /// Empties the list of [`Self::received_queries`].
+    pub fn clear_queries(&self) {
+        self.state.lock().received.clear();
     }
-    let (listener, socket) = bound?;
-    let address = listener.local_addr()?;
-    server.address.get_or_init(|| address);
-    server.runtime.get_or_init(Handle::current);
-    tokio::spawn(serve_datagrams(server.clone(), socket));
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            tokio::spawn(serve_connection(server.clone(), stream));
-        }
-    });
-    Ok(())
-}
 
-async fn bind() -> io::Result<(TcpListener, UdpSocket)> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-    let socket = UdpSocket::bind(listener.local_addr()?).await?;
-    Ok((listener, socket))
+    fn record(&self, query: &Message) {
+        let Some(question) = query.queries.first().filter(|_| query.metadata.op_code == OpCode::Query) else {
+            return;
+        };
+        let received = &mut self.state.lock().received;
+        if received.len() == MAX_RECEIVED_QUERIES {
+            received.pop_front();
+        }
+        let name = question.name().to_lowercase().to_ascii();
+        received.push_back(ReceivedQuery { name, kind: question.query_type(), time: Clock::system().now() });
+    }
 }
 
 async fn serve_datagrams(server: FakeServer, socket: UdpSocket) {
@@ -88,6 +125,7 @@ async fn serve_connection(server: FakeServer, mut stream: TcpStream) -> io::Resu
 /// Returns `None` if the server is silent or the query malformed.
 fn respond(server: &FakeServer, query: &[u8], max_size: fn(&Message) -> u16) -> Option<Vec<u8>> {
     let query = Message::from_vec(query).ok()?;
+    server.record(&query);
     let mut response = answer_resolver(server, &query)?;
     response.edns = query.edns.is_some().then(Edns::new);
     let octets = response.to_vec().ok()?;
@@ -99,7 +137,7 @@ fn respond(server: &FakeServer, query: &[u8], max_size: fn(&Message) -> u16) -> 
 }
 
 /// The whole response that a client of the socket gets. `None` if the server is silent.
-pub(super) fn answer_resolver(server: &FakeServer, query: &Message) -> Option<Message> {
+pub(crate) fn answer_resolver(server: &FakeServer, query: &Message) -> Option<Message> {
     let mut response = server.answer(query)?;
     if query.metadata.op_code == OpCode::Query
         && response.metadata.authoritative
