@@ -14,7 +14,7 @@ jobs:
           - {architecture: arm64, runner: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
     container:
-      # Debian 12, so that the binary needs no newer glibc.
+      # The tests install Debian 12's packages.
       image: rust:1.100-bookworm
       # Buildah and the tests make mounts and namespaces.
       options: --privileged
@@ -29,7 +29,7 @@ jobs:
         if: matrix.architecture == 'amd64'
         with:
           node-version: 26
-      - run: scripts/lib/install.sh dpkg-shlibdeps buildah
+      - run: scripts/lib/install.sh dpkg-shlibdeps buildah venv
       - run: rustup component add llvm-tools
       - run: scripts/release --tag "$GITHUB_REF_NAME" target/files
       - run: tests/release/files.sh target/files

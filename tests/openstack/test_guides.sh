@@ -21,7 +21,9 @@ case $language in
         python=${openstack%/*}/python
         "$python" -m pip install --quiet --disable-pip-version-check pytest dnspython
         mv example test_dns.py
-        echo 'example.org. 3600 SOA ns.example.net. admin.example.org. 1 3600 600 1209600 3600' >example.org.zone
+        cp "$root/tests/python/test_fixture.py" .
+        # In place of the wheel, whose binary takes long to build. tests/release/wheel.sh installs that.
+        export PYTHONPATH=$root/packaging/python PYTEST_PLUGINS=ordain.pytest_plugin PYTHONDONTWRITEBYTECODE=1
         timeout 300 "$python" -m pytest --quiet
         ;;
     js)

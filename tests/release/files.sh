@@ -92,6 +92,9 @@ tar --extract --to-stdout --file "$folder"/ordain-*-linux-"$architecture".tar.gz
     --no-wildcards-match-slash '*/bin/ordain' | cmp - "$binary" || fail "the tarball has another binary"
 
 failed=''
+for wheel in "$folder"/*.whl; do
+    [ ! -e "$wheel" ] || part "wheel" tests/release/wheel.sh "$wheel"
+done
 part "package: lint" tests/release/package.sh "${package[0]}" lint
 part "package: install and serve" tests/release/package.sh "${package[0]}" install
 part "package: Your first server, and The second day" tests/release/package.sh "${package[0]}" manual

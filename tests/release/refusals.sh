@@ -10,17 +10,20 @@ commit_changelog() { # HEADING
     in_repository commit --quiet --no-gpg-sign --message "$1"
 }
 
-# Makes a program that prints this version, and needs a symbol of this version of glibc.
+# Makes a program that prints this version and needs a symbol of this version of glibc, and FILE.whl with it.
 make_program() { # FILE VERSION GLIBC
     echo "GLIBC_$3 { symbol; };" >"$1.map"
     cc -shared -fPIC -x c -o "$1.so" "-Wl,--version-script=$1.map" - <<<'int symbol(void) { return 0; }'
-    cc -o "$1" -x c - -x none "$1.so" <<<"int puts(const char *), symbol(void);
-        int main(void) { puts(\"ordain $2\"); return symbol(); }"
+    # Without the C library's start-up code, which needs this machine's glibc.
+    cc -nostartfiles -o "$1" -x c - -x none "$1.so" <<<"int puts(const char *), symbol(void); void exit(int);
+        __attribute__((force_align_arg_pointer)) void _start(void) { puts(\"ordain $2\"); exit(symbol()); }"
+    install -D "$1" "$work/ordain.data/scripts/ordain"
+    python3 -m zipfile --create "$1.whl" "$work/ordain.data"
 }
 
 # The base image does not exist, so a run that passes every check ends there.
 stops_with() { # MESSAGE OPTION…
-    ! "$work/repository/scripts/release" --binary "$work/good" --base-image "oci-archive:$work/none" "${@:2}" \
+    ! "$work/repository/scripts/release" --wheel "$work/good.whl" --base-image "oci-archive:$work/none" "${@:2}" \
         &>"$work/refusal" || fail "scripts/release ${*:2} succeeded"
     grep -qF -- "$1" "$work/refusal" || fail "scripts/release ${*:2} should say '$1', but said: $(<"$work/refusal")"
 }
@@ -31,9 +34,11 @@ check_refusals() {
     mkdir "$repository"
     cp --parents scripts/release scripts/lib/buildah.sh "$repository"
     printf '[workspace.package]\nversion = "1.2.3"\n\n[dependencies.other]\nversion = "4"\n' >"$repository/Cargo.toml"
-    make_program "$work/good" 1.2.3 2.36
-    make_program "$work/old" 1.2.2 2.36
-    make_program "$work/new-glibc" 1.2.3 2.38
+    make_program "$work/good" 1.2.3 2.28
+    make_program "$work/old" 1.2.2 2.28
+    make_program "$work/new-glibc" 1.2.3 2.29
+    make_program "$work/broken" 1.2.3 2.28
+    rm "$work/broken.so"
     in_repository init --quiet
     commit_changelog '1.2.3 (unreleased)'
 
@@ -41,9 +46,10 @@ check_refusals() {
     stops_with 'FOLDER may hold' --tag
     stops_with 'FOLDER may hold' --tag v1.2.3 --trial
     stops_with 'FOLDER may hold' one two
-    stops_with "is 'ordain 1.2.2', but Cargo.toml has version 1.2.3" --binary "$work/old"
-    stops_with 'needs glibc 2.38' --binary "$work/new-glibc"
-    stops_with 'does not run' --binary "$repository/Cargo.toml"
+    stops_with 'FOLDER may hold' --binary "$work/good"
+    stops_with "is 'ordain 1.2.2', but Cargo.toml has version 1.2.3" --wheel "$work/old.whl"
+    stops_with 'needs glibc 2.29' --wheel "$work/new-glibc.whl"
+    stops_with 'does not run' --wheel "$work/broken.whl"
 
     stops_with 'The tag must be v1.2.3' --tag v1.2.4
     stops_with 'does not name the commit' --tag v1.2.3

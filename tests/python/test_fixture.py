@@ -1,0 +1,81 @@
+"""The wheel's fixture and its controls, as a user's tests see them."""
+
+import dns.message
+import dns.query
+import dns.rcode
+import pytest
+
+from ordain import Error, Server
+
+pytest_plugins = ["pytester"]
+ZONE = {"name": "example.org.", "email": "admin@example.org"}
+
+
+@pytest.fixture(scope="session")
+def ordain_options():
+    return {"nameservers": 2, "settings": {"central.quotas.zones": 2, "api.console": False}}
+
+
+@pytest.fixture(scope="session", autouse=True)
+def member(ordain_server):
+    token = ordain_server.api("POST", "/v2/tokens", {"name": "member"})
+    ordain_server.save_seed()
+    return token
+
+
+def ask(server, name):
+    host, port = server
+    return dns.query.udp(dns.message.make_query(name, "SOA"), host, timeout=30, port=port).rcode()
+
+
+@pytest.mark.parametrize("run", [1, 2])
+def test_each_test_begins_with_the_seed(ordain, member, run):
+    assert ordain.requests() == []
+    assert ordain.api("GET", f"/v2/tokens/{member['id']}")["name"] == "member"
+    ordain.api("POST", "/v2/zones", ZONE)
+    ordain.set_publishing("held")
+    ordain.skip_time(run)
+
+
+def test_settings_apply(ordain):
+    assert ordain.api("GET", "/v2/quotas")["zones"] == 2
+
+
+def test_write_happens_despite_its_error(ordain):
+    ordain.add_fault(None, "/v2/**", body_contains="example.org", project=ordain.project, status=504, carry_out=True)
+    with pytest.raises(Error) as refusal:
+        ordain.api("POST", "/v2/zones", ZONE)
+    assert refusal.value.status == 504
+    assert len(ordain.api("GET", "/v2/zones")["zones"]) == 1
+
+
+def test_name_servers_lag_fail_and_list_their_queries(ordain):
+    ordain.set_nameserver(2, lag=0.2)
+    ordain.api("POST", "/v2/zones", ZONE)
+    ordain.wait_until_served()
+    ordain.set_nameserver(1, behaviour="failing")
+    assert [ask(server, "example.org.") for server in ordain.nameservers] == [dns.rcode.SERVFAIL, dns.rcode.NOERROR]
+    assert [(query["name"], query["type"]) for query in ordain.queries(2)] == [("example.org.", "SOA")]
+    ordain.clear_queries(2)
+    assert ordain.queries(2) == []
+    ordain.end_sessions()
+
+
+def test_mistakes_are_named(ordain):
+    with pytest.raises(Error, match="no such path"):
+        ordain.add_fault("GET", "/zones", status=500)
+    with pytest.raises(Error, match="has not started"):
+        Server(zone_files=["missing.zone"])
+
+
+def test_unused_fault_fails_its_test_and_no_other(pytester):
+    pytester.makepyfile("""
+        def test_first(ordain):
+            ordain.add_fault("GET", "/v2/zones", status=500)
+
+        def test_second(ordain):
+            ordain.api("GET", "/v2/zones")
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(passed=2, errors=1)
+    result.stdout.fnmatch_lines(["*GET /v2/zones has never fired*"])
