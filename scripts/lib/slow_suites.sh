@@ -4,8 +4,8 @@
 : "${work:?source scripts/lib/private.sh first}" "${slow_tests:?only scripts/test sources this}"
 # In the order in which they run.
 # shellcheck disable=SC2034 # scripts/test reads it.
-all_suites=(rust rabbitmq4 console released build package start-pages https api-clients tools status openstack
-    tempest power-cut faults patroni operations hosts seeds)
+all_suites=(rust rabbitmq4 console released build package wheel start-pages https api-clients tools status
+    openstack tempest power-cut faults patroni operations hosts seeds)
 debug_build=$(realpath -m "${CARGO_TARGET_DIR:-target}")/debug
 ordain=$(realpath -m "${ORDAIN_BIN:-$debug_build/ordain}")
 
@@ -31,6 +31,7 @@ rabbitmq4_tests() {
     return "$status"
 }
 
+# The modules named `slow`: long simulations, rolling upgrades, real clients, Keystone and Designate.
 suite_rust() {
     step "build the previous release" scripts/lib/previous.sh
     step "install Prometheus" scripts/lib/install.sh prometheus
@@ -62,6 +63,13 @@ suite_package() {
     step_with "NETNS POSTGRES" "the pods of the Kubernetes cluster" tests/release/kubernetes.sh "$ordain"
 }
 
+build_and_test_wheel() {
+    local wheel
+    wheel=$(scripts/wheel --trial "$work/wheel") && tests/release/wheel.sh "$wheel"
+}
+
+suite_wheel() { step "the wheel, installed outside the checkout" build_and_test_wheel; }
+
 suite_start_pages() {
     step_with NETNS "start pages" tests/start_pages/main.py "$ordain"
     step_with "POSTGRES HAPROXY" "scripts/cluster with three equal hosts" tests/start_pages/trial_hosts.sh "$ordain"
@@ -71,6 +79,7 @@ suite_start_pages() {
 
 install_proxies() { scripts/lib/install.sh nginx caddy apache certbot pebble && scripts/console install; }
 
+# Also runs every client command through four proxies, so a new one needs a line in tests/start_pages/client_commands.py.
 suite_https() {
     step_with "NETNS NODE HAPROXY" "install the proxies" install_proxies
     step_with "NETNS NODE HAPROXY" "HTTPS and proxies" tests/start_pages/main.py "$ordain" own_tls nginx caddy apache haproxy
