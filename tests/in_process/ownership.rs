@@ -324,11 +324,10 @@ fn push_never_writes_an_old_ds_record_of_a_hosted_child() {
     run(async {
         let site = Site::start().await?;
         let api = site.world.member_of("shop");
-        let owner = site.member("shop");
-        owner.put("/dnssec", json!({"enabled": true})).await.succeeds();
+        site.member("shop").put("/dnssec", json!({"enabled": true})).await.succeeds();
         let child = zones::create(&site.world, &api, CHILD).await?;
         site.world.until("the delegation", async || Ok(!site.set(CHILD, "NS").await.is_null())).await?;
-        let key = owner.post("/update_keys", json!({"name": "key"})).await.id();
+        let key = site.member("shop").post("/update_keys", json!({"name": "key"})).await.id();
         let old = format!("1 13 2 {}", "ab".repeat(32));
         let push = async |host: &str| {
             let before = site.state(CHILD, "DS").await;
@@ -348,6 +347,12 @@ fn push_never_writes_an_old_ds_record_of_a_hosted_child() {
         }
         assert!(!site.set(CHILD, "DS").await.is_null());
         push("signed.example.org.").await;
+        let rrsets = [rrset(CHILD, "NS", &["ns.example.net."]), rrset(CHILD, "DS", &[&old])];
+        for _ in 0..2 {
+            api.patch(POWERDNS, json!({"rrsets": rrsets})).await.is(204);
+            site.world.advance(Duration::from_mins(1)).await;
+        }
+        assert!(site.set(CHILD, "DS").await.is_null());
         Ok(())
     });
 }

@@ -150,7 +150,7 @@ impl CentralService {
             existing.rows.get(&RecordsetKey::of(name, kind))
         })
         .map_err(refused)?;
-        let items = without_ds_of_children(tx, zone_id, &existing, items).await?;
+        let items = without_ds_of_children(tx, &zone, items).await?;
         let changeset = ApplyChangeset { zone_id, if_serial: None, dry_run: false, items };
         let mut writer = ZoneWriter::new(zone).with_dname(has_dname);
         let effects = self.write_submitted(tx, cx, prepared, &changeset, Some(existing), &mut writer).await?;

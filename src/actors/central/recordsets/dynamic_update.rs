@@ -215,7 +215,7 @@ impl Batch<'_> {
             Ok(items) => items,
             Err(error) => return Ok(Err(error)),
         };
-        let items = without_ds_of_children(tx, self.writer.zone().id, &self.existing, items).await?;
+        let items = without_ds_of_children(tx, self.writer.zone(), items).await?;
         // The key's grant replaces the policy rules. Managed records stay closed, since no flag is set.
         let user = Some(format!("{UPDATE_KEY_PREFIX}{}", key.name));
         let project = Some(key.project_id.clone());

@@ -62,6 +62,15 @@ impl Child {
         let names_a_key = |ds: Vec<u8>| self.keys.iter().any(|key| key.is_named_by(&ds, &self.name));
         read_stored(RecordType::DS, ds).is_ok_and(|data| names_a_key(data.to_wire()))
     }
+
+    /// True if one of these DS records, of any digest type, names a key that it offers.
+    fn offers_one_of(&self, records: &[String]) -> bool {
+        let is_offered = |ds: &String| {
+            let has_tag = |offered: &String| offered.split(' ').next() == ds.split_whitespace().next();
+            self.offered.contains(ds) || self.offered.iter().any(has_tag) && self.has_key_for(ds)
+        };
+        records.iter().any(is_offered)
+    }
 }
 
 impl Delegation {
@@ -131,6 +140,18 @@ impl Delegation {
                 is_in_use.then_some((child, Mode::GiveToUser))
             }
         }
+    }
+
+    /// True if these DS records would make a child fail that the parent's servers answer for, whatever the NS records
+    /// say. Other DS records cannot make it worse if those of a user fit no key already.
+    pub fn is_broken_by(&self, parent: &Zone, records: &[String]) -> bool {
+        let is_at_risk = |child: &Child| {
+            child.pool_id == parent.pool_id
+                && !child.has_extra_keys
+                && self.served(RecordType::DS).is_none_or(|set| child.offers_one_of(&set.records))
+        };
+        !records.is_empty()
+            && self.zones.iter().any(|child| is_at_risk(child) && !child.offers_one_of(records))
     }
 
     /// True if resolvers find the delegation here, and it fits the keys that `child` has.

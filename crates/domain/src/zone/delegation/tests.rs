@@ -123,3 +123,29 @@ fn parent_without_a_delegation_or_with_other_ds_records_does_not_fit() {
     assert!(fits(&[("NS*", "ns.here.")]));
     assert!(!fits(&[]) && !fits(&[("NS", "ns.here.")]) && !fits(&[("NS*", "ns.here."), ("DS", DS)]));
 }
+
+#[test]
+fn ds_records_break_a_child_of_the_same_pool_that_does_not_offer_them() {
+    const OLD: &str = "2 13 99 00";
+    let parent = zone();
+    let signed = child(&parent);
+    let unsigned = Child { offered: Vec::new(), ..signed.clone() };
+    for (sets, child, pushed, expected) in [
+        (&[][..], Some(unsigned.clone()), OLD, true),
+        (&[("NS", "ns.old.")], Some(unsigned.clone()), OLD, true),
+        (&[("NS", "ns.here.")], Some(signed.clone()), OLD, true),
+        (&[("NS", "ns.here."), ("DS", DS)], Some(signed.clone()), OLD, true),
+        (&[("NS", "ns.here.")], Some(signed.clone()), DS, false),
+        (&[("NS", "ns.old."), ("DS", "3 13 99 00")], Some(unsigned), OLD, false),
+        (&[], Some(Child { has_extra_keys: true, ..signed.clone() }), OLD, false),
+        (&[], Some(Child { pool_id: PoolId::random(), ..signed }), OLD, false),
+        (&[("NS", "ns.old.")], None, OLD, false),
+    ] {
+        let delegation = delegation(&parent, sets, child);
+        assert_eq!(
+            delegation.is_broken_by(&parent, &[pushed.into()]),
+            expected,
+            "{pushed} over {delegation:?}"
+        );
+    }
+}
