@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hyper::StatusCode;
 use hyper::header::{HeaderName, HeaderValue};
 use ordain_net::http::{HttpClient, HttpRequest, ProxyError, Token};
 use serde::de::DeserializeOwned;
@@ -30,7 +31,7 @@ pub struct Client {
     url: Arc<str>,
     token: Option<Token>,
     timeout: Duration,
-    retries: u32,
+    pub(crate) retries: u32,
     project_header: Option<(HeaderName, HeaderValue)>,
 }
 
@@ -69,9 +70,13 @@ impl Builder {
     /// Makes the client, without connecting. Fails if the URL, the token or the CA file is invalid.
     pub fn build(self) -> Result<Client> {
         let url = root_of(self.url.trim());
-        if !url.starts_with("http://") && !url.starts_with("https://") {
+        let Some((scheme @ ("http" | "https"), rest)) = url.split_once("://") else {
             return Err(Error::Invalid(String::from("the URL must start with http:// or https://")));
-        }
+        };
+        // A user and a password in the URL are never sent, and errors must not show them.
+        let host_start =
+            rest.split('/').next().and_then(|authority| authority.rfind('@')).map_or(0, |at| at + 1);
+        let url = format!("{scheme}://{}", rest.get(host_start..).unwrap_or(rest));
         let token = self.token.as_deref().map(str::trim).filter(|token| !token.is_empty());
         let invalid_token = || Error::Invalid(String::from("the token has invalid characters"));
         let http = HttpClient::pinning(self.ca_file.as_deref(), self.timeout)
@@ -156,6 +161,7 @@ impl Client {
         request.check_path()?;
         let deadline = Instant::now() + self.timeout;
         let mut attempts = Attempts::new(if request.is_repeatable { self.retries } else { 0 });
+        let mut earlier_failure = None;
         loop {
             let (error, retry_after) = match self.send_once(request).await {
                 Ok(body) => return Ok(body),
@@ -164,7 +170,15 @@ impl Client {
             let delay = attempts.delay_after(&error, retry_after);
             match delay.filter(|delay| *delay < deadline.saturating_duration_since(Instant::now())) {
                 Some(delay) => sleep(delay).await,
-                None => return Err(error),
+                // A 429 would hide that an earlier attempt may have been carried out.
+                None => {
+                    return Err(earlier_failure
+                        .filter(|_| error.status() == Some(StatusCode::TOO_MANY_REQUESTS))
+                        .unwrap_or(error));
+                }
+            }
+            if error.is_passing() {
+                earlier_failure = Some(error);
             }
         }
     }
@@ -209,6 +223,7 @@ mod tests {
         for (given, root) in [
             ("https://cloud.example/dns/v2/", "https://cloud.example/dns"),
             ("http://127.0.0.1:9001/console/#/zones", "http://127.0.0.1:9001"),
+            ("https://user:hunter2@dns.example/a@b", "https://dns.example/a@b"),
             ("http://console", "http://console"),
             ("http://127.0.0.1:9001\n", "http://127.0.0.1:9001"),
         ] {

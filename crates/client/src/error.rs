@@ -65,6 +65,15 @@ pub enum Error {
         /// The server's message.
         message: String,
     },
+    /// An import has begun, but the wait for it has failed. [`Client::wait_for_import`](crate::Client::wait_for_import)
+    /// can wait again.
+    #[error("the import {import_id} has begun, but its outcome is unknown: {cause}")]
+    ImportUnfinished {
+        /// The task's id.
+        import_id: String,
+        /// Why the wait has failed.
+        cause: Box<Self>,
+    },
     /// An argument cannot be used, so nothing was sent.
     #[error("{0}")]
     Invalid(String),
@@ -87,10 +96,12 @@ impl Error {
         if let Self::Api(error) = self { Some(error) } else { None }
     }
 
-    /// True if the API itself has answered 404.
+    /// True if the API says that the resource does not exist, as with `zone_not_found`. A wrong URL gives false.
     #[must_use]
     pub fn is_not_found(&self) -> bool {
-        self.api().is_some_and(|error| error.status == StatusCode::NOT_FOUND)
+        self.api().is_some_and(|error| {
+            error.status == StatusCode::NOT_FOUND && error.kind().ends_with("_not_found")
+        })
     }
 
     /// True if the write may have been carried out nevertheless. Read the resource before you send it again.
@@ -101,6 +112,12 @@ impl Error {
             Self::Invalid(_) | Self::TaskFailed { .. } => false,
             _ => true,
         }
+    }
+
+    /// True for a failure that a restart or a fail-over causes.
+    pub(crate) fn is_passing(&self) -> bool {
+        matches!(self, Self::NoAnswer { cause: HttpError::Failed { .. }, .. })
+            || self.status().is_some_and(|status| matches!(status.as_u16(), 502..=504))
     }
 
     /// The status of the API's or a proxy's response.
@@ -161,7 +178,16 @@ impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.status)?;
         let kind = Some(self.kind()).filter(|kind| !kind.is_empty());
-        kind.into_iter().chain(self.messages()).try_for_each(|part| write!(f, ": {part}"))
+        let own = self.messages().filter(|_| self.details().is_empty());
+        kind.into_iter().chain(own).try_for_each(|part| write!(f, ": {part}"))?;
+        for (index, detail) in self.details().iter().enumerate() {
+            f.write_str(if index == 0 { ": " } else { "; " })?;
+            if let Some(path) = detail.get("path").filter(|path| path.get(0).is_some()) {
+                write!(f, "at {path}: ")?;
+            }
+            f.write_str(message(detail))?;
+        }
+        Ok(())
     }
 }
 

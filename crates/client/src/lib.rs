@@ -26,6 +26,8 @@
 //! | 429 | Always, until the [timeout](Builder::timeout), because it has had no effect |
 //! | 502, 503, 504, or none | Up to [three times](Builder::retries), if it is a read, an update, or a change set of only upserts without conditions |
 //!
+//! A wait goes on through such failures until its timeout, so it outlasts a restart of the API.
+//!
 //! The client waits for `Retry-After`, and fails at once if that is later than the timeout. It does not repeat a
 //! creation or a deletion that may have happened: [`Error::may_have_happened`] then says to look.
 //!

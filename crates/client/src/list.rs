@@ -32,12 +32,15 @@ struct Pages {
 }
 
 impl Client {
-    /// Lists any route, such as `/v2/pools`, whose pages have their items in the member `key`.
+    /// Lists any route, such as `/v2/pools`, whose pages have their items in the member `key`. The path may have a
+    /// percent-encoded query.
     pub fn list<T>(&self, path: impl Into<String>, key: &'static str) -> List<T> {
-        List {
-            pages: Pages { client: self.clone(), path: path.into(), key, query: BTreeMap::new() },
-            items: None,
-        }
+        let path = path.into();
+        let (route, query) = path.split_once('?').unwrap_or((&path, ""));
+        let parameters = query.split('&').filter(|parameter| !parameter.is_empty());
+        let parameters = parameters.map(|parameter| parameter.split_once('=').unwrap_or((parameter, "")));
+        let query = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        List { pages: Pages { client: self.clone(), path: route.to_owned(), key, query }, items: None }
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
+use hyper::StatusCode;
 use hyper::header::{HeaderMap, RETRY_AFTER};
-use ordain_net::http::HttpError;
 
 use crate::Error;
 
@@ -25,11 +25,9 @@ impl Attempts {
 
     /// The time before the next attempt, or `None` if there is to be none.
     pub(crate) fn delay_after(&mut self, error: &Error, retry_after: Option<Duration>) -> Option<Duration> {
-        let status = error.status().map(|status| status.as_u16());
-        let is_broken = matches!(error, Error::NoAnswer { cause: HttpError::Failed { .. }, .. });
-        if is_broken || matches!(status, Some(502..=504)) {
+        if error.is_passing() {
             self.retries_left = self.retries_left.checked_sub(1)?;
-        } else if status != Some(429) {
+        } else if error.status() != Some(StatusCode::TOO_MANY_REQUESTS) {
             return None;
         }
         let delay = self.backoff.max(retry_after.unwrap_or_default());
@@ -49,7 +47,7 @@ pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ApiError;
+    use crate::{ApiError, HttpError};
 
     fn refusal(status: u16) -> Error {
         let status = status.try_into().unwrap();

@@ -71,6 +71,15 @@ impl Client {
         loop {
             let resource: Value = match self.call(&request).await {
                 Err(error) if error.is_not_found() => return Ok(None),
+                Err(error) if error.is_passing() && self.retries > 0 => {
+                    let retry_after =
+                        error.api().and_then(|refusal| refusal.retry_after).unwrap_or(MAX_POLL_DELAY);
+                    if retry_after >= deadline.saturating_duration_since(Instant::now()) {
+                        return Err(error);
+                    }
+                    sleep(retry_after).await;
+                    continue;
+                }
                 found => found?,
             };
             let progress = Progress::deserialize(&resource).map_err(|cause| request.unexpected(cause))?;

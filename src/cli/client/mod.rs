@@ -22,7 +22,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _};
-use ordain_client::{Builder, List, Method, Propagation, Request};
+use ordain_client::{Builder, List, Method, Propagation, Request, StatusCode};
 use ordain_domain::ids::ZoneId;
 use ordain_domain::suggestion::suggest_in_scope;
 use ordain_net::http::encoded;
@@ -178,10 +178,12 @@ impl Client {
         self.call(Method::GET, path, None).await
     }
 
-    /// Like [`Self::get`], but returns `None` if the resource does not exist.
+    /// Like [`Self::get`], but returns `None` if the resource or its route does not exist.
     async fn get_if_found<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Option<Reply<T>>> {
         match self.api.call(&Request::get(in_v2(path))).await {
-            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) if error.api().is_some_and(|refusal| refusal.status == StatusCode::NOT_FOUND) => {
+                Ok(None)
+            }
             found => self.explain(found).map(Some),
         }
     }

@@ -121,7 +121,8 @@ impl Server {
         self.control(Request::new(Method::DELETE, "/requests")).await
     }
 
-    /// Ends the sessions that clients have got at [`Self::auth_url`]. Their credentials stay valid.
+    /// Ends the sessions that clients have got at [`Self::auth_url`]. Their credentials stay valid. Fails if no client
+    /// has ever signed in.
     pub async fn end_sessions(&self) -> Result<()> {
         self.control(Request::new(Method::DELETE, "/sessions")).await
     }

@@ -135,7 +135,9 @@ impl Options {
         }
         if line.is_empty() {
             let log = process.0.stderr.take().and_then(|log| std::io::read_to_string(log).ok());
-            return Err(failed(&log.as_deref().unwrap_or("see its log").trim()));
+            // The lines of the log are JSON, and those of the final error are not.
+            let lines = log.as_deref().unwrap_or("see its log").lines().filter(|line| !line.starts_with('{'));
+            return Err(failed(&Vec::from_iter(lines).join("\n")));
         }
         match serde_json::from_str(&line) {
             Ok(ready) => Ok((process, ready)),

@@ -87,6 +87,9 @@ impl Change {
 pub struct Applied {
     /// The result of each item, in the order of the request.
     pub changes: Vec<AppliedChange>,
+    /// True if the results after the first 8 MiB lack their records.
+    #[serde(default)]
+    pub shortened: bool,
     /// The zone's status.
     pub status: Status,
     /// The number of the zone's newest change.

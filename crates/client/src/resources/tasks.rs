@@ -62,7 +62,9 @@ impl Client {
     /// Imports a zone file, and returns the COMPLETE task. Its zone may still be PENDING.
     pub async fn import_zone(&self, file: impl Into<Vec<u8>>) -> Result<Import> {
         let started = self.start_import(file).await?;
-        let import = self.wait_for_import(&started.id).await?;
+        let import = self.wait_for_import(&started.id).await;
+        let import = import
+            .map_err(|cause| Error::ImportUnfinished { import_id: started.id, cause: Box::new(cause) })?;
         check("import", &import.status, import.message.as_deref())?;
         Ok(import)
     }

@@ -58,7 +58,7 @@ async fn each_control_reaches_the_server_which_stops_when_dropped() {
     server.clear_queries(1).await.unwrap();
     server.set_nameserver_behaviour(1, Behaviour::Failing).await.unwrap();
     assert_eq!(ask().await, Err(ResponseCode::ServFail));
-    server.end_sessions().await.unwrap();
+    assert!(server.end_sessions().await.unwrap_err().to_string().contains("no client has signed in"));
     server.skip_time(Duration::from_secs(60)).await.unwrap();
     server.clear_faults().await.unwrap();
     server.reset().await.unwrap();

@@ -18,6 +18,7 @@ async fn change_set_is_applied_as_a_whole_or_not_at_all() {
     };
     let stale = client.apply(&zone.id, &changes(old.version + 1)).await.unwrap_err();
     assert!(stale.api().unwrap().is_conflict(), "{stale}");
+    assert!(stale.to_string().contains(r#"at ["changes",0]: "#), "{stale}");
     let planned = client.apply(&zone.id, &changes(old.version).dry_run()).await.unwrap();
     assert_eq!(planned.warnings[0].name, "example.org.");
     let late = client.apply(&zone.id, &changes(old.version).if_serial(1)).await.unwrap_err();

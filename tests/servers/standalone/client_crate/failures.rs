@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use ordain_client::ephemeral::{Fault, Publishing, Server};
-use ordain_client::{Change, ChangeSet, Client, Effect, Error, Status};
+use ordain_client::{Change, ChangeSet, Client, Effect, Error, Status, ZoneUpdate};
 
 use super::{create_zone, host, options};
 
@@ -82,7 +82,29 @@ async fn wait_says_why_it_has_ended() {
     let failed = server.client().wait_for_zone(&zone.id).await;
     assert!(matches!(failed, Err(Error::NotServed { status: Status::Error, reason: Some(_) })), "{failed:?}");
 
-    // A proxy's 404 does not mean that the zone is gone.
+    server.set_publishing(Publishing::Normal).await.unwrap();
+    server.wait_until_served().await.unwrap();
+    server.add_fault(&Fault::on_path("/v2/zones/*").times(6).status(503)).await.unwrap();
+    server.client().wait_for_zone(&zone.id).await.unwrap();
+
+    // The 404 of a wrong URL or of a proxy does not mean that the zone is gone.
+    let astray = Client::new(&format!("{}/dns", server.api_url()), "").unwrap();
+    assert!(!astray.wait_for_deletion(&zone.id).await.unwrap_err().is_not_found());
     server.add_fault(&Fault::on_path("/v2/zones/*").status(404).body("no route")).await.unwrap();
     assert!(matches!(server.client().wait_for_deletion(&zone.id).await, Err(Error::Proxy(_))));
+}
+
+#[tokio::test]
+async fn later_refusal_does_not_hide_a_write() {
+    let server = options().start().await.unwrap();
+    let client = server.client();
+    let zone = create_zone(client).await;
+    server.add_fault(&Fault::on("PATCH", "/v2/zones/*").times(1).status(504).carry_out()).await.unwrap();
+    for (method, path) in [("PATCH", "/v2/zones/*"), ("GET", "/v2/zones/tasks/imports/*")] {
+        server.add_fault(&Fault::on(method, path).status(429).header("Retry-After", "3600")).await.unwrap();
+    }
+    assert!(client.update_zone(&zone.id, &ZoneUpdate::new().ttl(60)).await.unwrap_err().may_have_happened());
+    let file = "example.net. 60 SOA ns.example.org. admin.example.org. 1 3600 600 86400 60\n";
+    assert!(client.import_zone(file).await.unwrap_err().may_have_happened());
+    server.check_faults_used().await.unwrap();
 }

@@ -1,7 +1,9 @@
 //! What the client does alike with Ordain and with Designate.
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use ordain_client::{Client, Error, NewZone, RecordsetUpdate, Status, Timestamp, ZoneKind, ZoneUpdate};
+use ordain_client::{
+    Client, Error, NewZone, Recordset, RecordsetUpdate, Status, Timestamp, ZoneKind, ZoneUpdate,
+};
 
 use super::{create_zone, host};
 
@@ -61,6 +63,9 @@ async fn pages(client: &Client, zone_id: &str) {
         let names: Vec<_> = list.map_ok(|recordset| recordset.name).try_collect().await.unwrap();
         assert_eq!(names, labels.map(|label| format!("{label}.example.org.")), "pages of {size}");
     }
+    let filtered =
+        client.list::<Recordset>(format!("/v2/zones/{zone_id}/recordsets?type=A&limit=2"), "recordsets");
+    assert_eq!(filtered.to_vec().await.unwrap().len(), labels.len());
     assert_eq!(client.recordsets(zone_id).count().await, labels.len() + 2);
 }
 
