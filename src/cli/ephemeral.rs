@@ -167,6 +167,9 @@ async fn until_ended(parent: u32) {
     while parent_id() == parent && !is_output_closed() {
         tokio::time::sleep(PARENT_CHECK_INTERVAL).await;
     }
+    let cause =
+        if parent_id() == parent { "standard output was closed" } else { "the parent process has ended" };
+    tracing::warn!("stopping, as --exit-with-parent asks, because {cause}");
 }
 
 fn is_output_closed() -> bool {

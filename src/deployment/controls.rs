@@ -114,6 +114,14 @@ impl Controls {
         drop(self.await_served_within(store, PUBLISH_TIMEOUT).await);
     }
 
+    /// Publishes what a seed has kept from a hold, which would otherwise wait for the next recovery.
+    pub(crate) async fn publish_seed(&self, store: &Store) {
+        if self.await_served_within(store, Duration::ZERO).await.is_err() {
+            drop(timeout(TASKS_TIMEOUT, self.tasks.run_once()).await);
+            self.await_served_briefly(store).await;
+        }
+    }
+
     async fn await_served_within(&self, store: &Store, limit: Duration) -> Result<(), String> {
         let deadline = Instant::now() + limit;
         loop {
@@ -198,8 +206,7 @@ impl Controls {
     /// new one below `parent`, so that no late write of the stopped services reaches it.
     pub(crate) async fn reset(&self, config: &Settings, old: &Store, parent: &Path) -> Result<Store, String> {
         let (seed, skipped) = self.seed()?;
-        self.interceptor.clear_faults();
-        self.interceptor.clear_requests();
+        self.interceptor.reset();
         self.publishing.set(Publishing::Normal);
         self.name_servers.lock().clear();
         self.shift.clear();

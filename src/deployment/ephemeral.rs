@@ -168,6 +168,8 @@ impl EphemeralServer {
         self.store = self.controls.reset(&self.settings, &self.store, &self.folder).await?;
         self.fakes.net.reset();
         await_free_ports(&self.settings).await;
-        self.launch().await.map_err(|error| format!("{:#}", anyhow::Error::from(error)))
+        self.launch().await.map_err(|error| format!("{:#}", anyhow::Error::from(error)))?;
+        self.controls.publish_seed(&self.store).await;
+        Ok(())
     }
 }

@@ -148,8 +148,11 @@ impl World {
 
     /// Ends the sessions that clients have got at `/identity`, as their expiry after an hour does. Their tokens then get
     /// 401, and a new sign-in with the same credential works.
-    pub fn end_sessions(&self) {
-        self.net.controls.interceptor.end_sessions();
+    ///
+    /// # Errors
+    /// If no client has ever signed in.
+    pub fn end_sessions(&self) -> Result<(), Failure> {
+        Ok(self.net.controls.interceptor.end_sessions()?)
     }
 
     /// Checks that each fault has fired, and as often as its [`Intercept::times`] says.

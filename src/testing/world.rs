@@ -171,7 +171,11 @@ impl World {
         let store = net.controls.reset(&spec.settings, &store, &std::env::temp_dir()).await?;
         net.fakes.reset();
         let (store, changes) = idle::watch_store(&spec, store);
-        Box::pin(Self::begin(spec, Time { changes, ..time }, net, store, host, cluster)).await
+        let world = Box::pin(Self::begin(spec, Time { changes, ..time }, net, store, host, cluster)).await?;
+        if !world.spec.held {
+            world.net.controls.publish_seed(&world.store).await;
+        }
+        Ok(world)
     }
 
     /// Like [`Self::crash`], on a machine whose wall clock shows `now`, which may be in the past.

@@ -4,23 +4,20 @@ import dns.message
 import dns.query
 import dns.rcode
 import pytest
-
+import requests
 from ordain import Error, Server
 
 pytest_plugins = ["pytester"]
 ZONE = {"name": "example.org.", "email": "admin@example.org"}
 
 
-@pytest.fixture(scope="session")
+def create_member(server):
+    return server.api("POST", "/v2/tokens", {"name": "member"})
+
+
+@pytest.fixture
 def ordain_options():
-    return {"nameservers": 2, "settings": {"central.quotas.zones": 2, "api.console": False}}
-
-
-@pytest.fixture(scope="session", autouse=True)
-def member(ordain_server):
-    token = ordain_server.api("POST", "/v2/tokens", {"name": "member"})
-    ordain_server.save_seed()
-    return token
+    return {"nameservers": 2, "settings": {"central.quotas.zones": 2, "api.console": False}, "set_up": create_member}
 
 
 def ask(server, name):
@@ -28,24 +25,30 @@ def ask(server, name):
     return dns.query.udp(dns.message.make_query(name, "SOA"), host, timeout=30, port=port).rcode()
 
 
-@pytest.mark.parametrize("run", [1, 2])
-def test_each_test_begins_with_the_seed(ordain, member, run):
+@pytest.mark.parametrize("leave", [Server.clear_faults, Server.save_seed, Server.stop, Server.clear_requests])
+def test_each_test_begins_with_the_seed(ordain, leave):
     assert ordain.requests() == []
-    assert ordain.api("GET", f"/v2/tokens/{member['id']}")["name"] == "member"
+    assert ordain.api("GET", f"/v2/tokens/{ordain.prepared['id']}")["name"] == "member"
     ordain.api("POST", "/v2/zones", ZONE)
     ordain.set_publishing("held")
-    ordain.skip_time(run)
+    ordain.skip_time(1)
+    leave(ordain)
 
 
 def test_settings_apply(ordain):
     assert ordain.api("GET", "/v2/quotas")["zones"] == 2
 
 
+@pytest.mark.parametrize("ordain_options", [{"settings": {"central.quotas.zones": 5}}])
+def test_other_options_give_another_server(ordain):
+    assert ordain.api("GET", "/v2/quotas")["zones"] == 5
+
+
 def test_write_happens_despite_its_error(ordain):
     ordain.add_fault(None, "/v2/**", body_contains="example.org", project=ordain.project, status=504, carry_out=True)
-    with pytest.raises(Error) as refusal:
-        ordain.api("POST", "/v2/zones", ZONE)
-    assert refusal.value.status == 504
+    member = {"X-Auth-Token": ordain.prepared["token"]}
+    assert requests.post(ordain.api_url + "/v2/zones", json=ZONE, headers=member, timeout=60).status_code == 504
+    assert [request["project"] for request in ordain.requests()] == [ordain.project]
     assert len(ordain.api("GET", "/v2/zones")["zones"]) == 1
 
 
@@ -58,12 +61,13 @@ def test_name_servers_lag_fail_and_list_their_queries(ordain):
     assert [(query["name"], query["type"]) for query in ordain.queries(2)] == [("example.org.", "SOA")]
     ordain.clear_queries(2)
     assert ordain.queries(2) == []
-    ordain.end_sessions()
 
 
 def test_mistakes_are_named(ordain):
     with pytest.raises(Error, match="no such path"):
         ordain.add_fault("GET", "/zones", status=500)
+    with pytest.raises(Error, match="no client has signed in"):
+        ordain.end_sessions()
     with pytest.raises(Error, match="has not started"):
         Server(zone_files=["missing.zone"])
 
@@ -72,10 +76,15 @@ def test_unused_fault_fails_its_test_and_no_other(pytester):
     pytester.makepyfile("""
         def test_first(ordain):
             ordain.add_fault("GET", "/v2/zones", status=500)
+            ordain.api("GET", "/v2/zones")
 
         def test_second(ordain):
-            ordain.api("GET", "/v2/zones")
+            ordain.check_faults_used()
+
+        def test_skipped(ordain):
+            ordain.add_fault("GET", "/v2/zones", status=500)
+            __import__("pytest").skip()
     """)
     result = pytester.runpytest_subprocess()
-    result.assert_outcomes(passed=2, errors=1)
+    result.assert_outcomes(passed=2, errors=1, skipped=1)
     result.stdout.fnmatch_lines(["*GET /v2/zones has never fired*"])

@@ -1,7 +1,5 @@
 """Starts `ordain dev --ephemeral`, and wraps its controls."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -9,8 +7,8 @@ import subprocess
 import sysconfig
 import urllib.error
 import urllib.request
-from collections.abc import Iterable, Mapping
-from typing import Any, Literal
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Literal, Self
 
 # Longer than the longest control, which is a skip of time.
 TIMEOUT_SECONDS = 300
@@ -34,6 +32,7 @@ class Server:
     project:            the project of that admin
     dns_host, dns_port: the built-in name server
     nameservers:        the host and the port of each fake name server
+    prepared:           what `set_up` has returned
     """
 
     def __init__(
@@ -43,8 +42,13 @@ class Server:
         nameservers: int = 0,
         require_token: bool = True,
         settings: Mapping[str, object] | None = None,
+        set_up: Callable[["Server"], Any] | None = None,
     ) -> None:
-        """Start the server. `settings` has keys of the configuration file, such as "central.quotas.zones"."""
+        """Start the server.
+
+        `settings` has keys of the configuration file, such as "central.quotas.zones". `set_up` is called once with the
+        server, and every reset returns to the data that it leaves.
+        """
         if isinstance(zone_files, str):
             raise TypeError("zone_files takes a list of files")
         command = [_find_program(), "dev", "--ephemeral", "--exit-with-parent", f"--nameservers={nameservers}"]
@@ -67,8 +71,18 @@ class Server:
         self.dns_host: str = ready["dns_host"]
         self.dns_port: int = ready["dns_port"]
         self.nameservers: list[tuple[str, int]] = [(one["host"], one["port"]) for one in ready["nameservers"]]
+        self.prepared: Any = None
+        try:
+            if set_up is not None:
+                self.prepared = set_up(self)
+                self.save_seed()
+                self.reset()
+        except BaseException:
+            self.stop()
+            raise
+        self._has_new_seed = False
 
-    def __enter__(self) -> Server:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -76,16 +90,22 @@ class Server:
 
     def stop(self) -> None:
         """Stop the server, and wait until it has deleted its data."""
+        if self._process.stdout is None or self._process.stdout.closed:
+            return
         self._process.terminate()
         try:
             self._process.communicate(timeout=STOP_SECONDS)
         finally:
             self._process.kill()
 
+    def is_running(self) -> bool:
+        """Return False once the server has stopped."""
+        return self._process.poll() is None
+
     def api(self, method: str, path: str, body: object = None) -> Any:
-        """Send a request as the admin, and return its JSON. It meets the faults, and is listed, like any other."""
+        """Send a request as the admin, and return its JSON. It meets no fault, and is not listed."""
         headers = {"X-Auth-Token": self.token, "X-API-Key": self.token} if self.token else {}
-        return _send(method, self.api_url + path, body, headers)
+        return _send(method, self.api_url + path, body, {"X-Ordain-Test-Set-Up": "true", **headers})
 
     def add_fault(
         self,
@@ -147,7 +167,7 @@ class Server:
         self._control("DELETE", "/requests")
 
     def end_sessions(self) -> None:
-        """End the sessions that clients have got at `auth_url`. Their credentials stay valid."""
+        """End the sessions that clients have got at `auth_url`. Their credentials stay valid. Fails if there were none."""
         self._control("DELETE", "/sessions")
 
     def set_publishing(self, mode: Literal["normal", "held", "failing"]) -> None:
@@ -183,10 +203,14 @@ class Server:
     def save_seed(self) -> None:
         """Keep the present data, such as zones, tokens and quotas, for every later `reset`."""
         self._control("POST", "/seed")
+        self._has_new_seed = True
 
     def reset(self) -> None:
         """Return to the saved data, or to that of the start, and undo all controls. It closes all connections."""
         self._control("POST", "/reset")
+
+    def _can_return_to_start(self) -> bool:
+        return self.is_running() and not self._has_new_seed
 
     def _control(self, method: str, path: str, body: object = None) -> Any:
         return _send(method, self.control_url + path, body, {})

@@ -136,7 +136,9 @@ impl Port {
                     .await
                     .map_err(|Refusal(_, why)| Refusal(StatusCode::CONFLICT, why))?;
             }
-            ("DELETE", "/sessions") => self.interceptor.end_sessions(),
+            ("DELETE", "/sessions") => {
+                self.interceptor.end_sessions().map_err(|why| Refusal(StatusCode::CONFLICT, why.into()))?;
+            }
             ("POST", "/seed") => _ = self.run(Command::SaveSeed).await?,
             ("POST", "/reset") => _ = self.run(Command::Reset).await?,
             _ => return Err(no_such_control(request)),

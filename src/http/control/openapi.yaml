@@ -6,6 +6,7 @@ info:
   description: >-
     Lets a test inject faults into the API of `ordain dev --ephemeral`, and read what its client has sent.
     A request from a web page gets 403. With `--control`, a request without the server's token in `X-Auth-Token` gets 401.
+    A request to the API with the header `X-Ordain-Test-Set-Up` meets no fault, and is not listed.
 paths:
   /faults:
     post:
@@ -77,9 +78,10 @@ paths:
   /sessions:
     delete:
       operationId: endSessions
-      summary: Ends the sessions that clients have got at auth_url, as their expiry after an hour does
+      summary: Ends the sessions that clients have got at auth_url, as their expiry after an hour does. It fails if no client has ever signed in
       responses:
         '204': { description: 'Their tokens get 401, and a new sign-in with the same credential works' }
+        '409': { $ref: '#/components/responses/Refusal' }
   /nameservers/{number}:
     parameters:
       - $ref: '#/components/parameters/Number'
@@ -199,7 +201,7 @@ components:
           description: A path of the API without a query. `*` stands for one segment, and a final `**` for the rest.
         project:
           type: string
-          description: Matches only callers of this project.
+          description: Matches only callers of this project, whichever project they act for.
         query:
           type: object
           additionalProperties: { type: string }
@@ -262,7 +264,7 @@ components:
           type: integer
           minimum: 0
           maximum: 3600000
-          description: Each later change is served this late.
+          description: Each later change is served this late, except the deletion of a zone.
         behaviour:
           type: string
           enum: [normal, silent, refusing, failing]

@@ -152,8 +152,13 @@ impl SharedWorld {
     }
 
     /// Ends the sessions of all clients. See [`World::end_sessions`].
-    pub fn end_sessions(&self) {
-        self.endpoints.interceptor.end_sessions();
+    ///
+    /// # Errors
+    /// If no client has ever signed in.
+    #[track_caller]
+    pub fn end_sessions(&self) -> Result<(), WorldError> {
+        let caller = Location::caller();
+        self.endpoints.interceptor.end_sessions().map_err(|why| WorldError::new(why.to_owned()).at(caller))
     }
 
     /// Checks that a request has met each fault.

@@ -127,8 +127,11 @@ pub(crate) struct UnusedFault {
 
 impl fmt::Display for UnusedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Selector { method, pattern, times, .. } = &self.selector;
+        let Selector { method, pattern, project, query, body_contains, times, .. } = &self.selector;
         write!(f, "the fault for {} {pattern} ", method.as_ref().map_or("any method on", Method::as_str))?;
+        project.iter().try_for_each(|project| write!(f, "from the project {project:?} "))?;
+        query.iter().try_for_each(|(name, value)| write!(f, "with {name}={value:?} "))?;
+        body_contains.iter().try_for_each(|text| write!(f, "with {text:?} in the body "))?;
         match times.filter(|_| self.fired > 0) {
             Some(times) => write!(f, "has fired only {} of {times} times", self.fired),
             None => f.write_str("has never fired"),

@@ -39,6 +39,8 @@ use crate::http::error::{ApiError, REQUEST_ID};
 use crate::http::powerdns::API_KEY;
 
 const MESSAGE: &str = "A test made this request fail, with an injected fault";
+/// Marks a request of the test itself, which is neither listed nor intercepted, like those of a world's own client.
+const SET_UP_HEADER: &str = "x-ordain-test-set-up";
 const MAX_REQUESTS: usize = 100_000;
 /// Of the URLs, headers and bodies of all recorded requests.
 const MAX_RECORDED_BYTES: usize = 64 << 20;
@@ -148,8 +150,15 @@ impl Interceptor {
         self.state.lock().faults = Faults::default();
     }
 
-    pub(crate) fn end_sessions(&self) {
-        self.sessions.end_all();
+    pub(crate) fn end_sessions(&self) -> Result<(), &'static str> {
+        self.sessions.end_all()
+    }
+
+    /// Undoes all that a test has done here.
+    pub(crate) fn reset(&self) {
+        self.clear_faults();
+        self.clear_requests();
+        self.sessions.reset();
     }
 
     /// Fails instead of returning an incomplete list.
@@ -225,6 +234,9 @@ impl Interceptor {
         let body = if needs.body { peek_body(request).await } else { Vec::new() };
         let header = if request.path().starts_with("/api/") { API_KEY } else { AUTH_TOKEN };
         let caller = if needs.project { api.authenticate(request.head(), header).await.ok() } else { None };
+        if let Some(caller) = &caller {
+            note_caller(request, &caller.identity);
+        }
         let project = caller.and_then(|caller| caller.identity.project);
         self.state.lock().faults.take_effect(&Arrival {
             method: request.method(),
@@ -268,7 +280,7 @@ pub(super) async fn run(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
-    let api = request.app_data::<web::Data<Api>>();
+    let api = request.app_data::<web::Data<Api>>().filter(|_| !request.headers().contains_key(SET_UP_HEADER));
     let Some((api, interceptor)) =
         api.and_then(|api| api.interceptor.get().map(|one| (api.clone(), one.clone())))
     else {

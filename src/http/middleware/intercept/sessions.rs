@@ -3,13 +3,13 @@
 //! Nothing is stored, so sessions outlast a reset. A token holds its credential, and so grants no more than that.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ordain_domain::time::Timestamp;
 use ordain_runtime::clock::Clock;
+use parking_lot::Mutex;
 
 const PREFIX: &str = "ordain_session.";
 /// Keystone's default.
@@ -19,8 +19,16 @@ const LIFETIME: Duration = Duration::from_secs(3600);
 #[derive(Debug, Clone)]
 pub(in crate::http) struct Sessions {
     clock: Clock,
-    /// How often a test has ended all sessions.
-    epoch: Arc<AtomicU64>,
+    epochs: Arc<Mutex<Epochs>>,
+}
+
+/// An epoch lasts until a test ends all sessions.
+#[derive(Debug, Default)]
+struct Epochs {
+    current: u64,
+    /// The sessions of earlier epochs have ended.
+    first_valid: u64,
+    has_seen_sign_in: bool,
 }
 
 pub(in crate::http) struct Session {
@@ -35,16 +43,32 @@ pub(in crate::http) struct Ended;
 
 impl Sessions {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, epoch: Arc::default() }
+        Self { clock, epochs: Arc::default() }
     }
 
-    pub(super) fn end_all(&self) {
-        self.epoch.fetch_add(1, Ordering::SeqCst);
+    /// Fails if there have never been any, because the test would then pass without the 401 that it is about.
+    pub(super) fn end_all(&self) -> Result<(), &'static str> {
+        let mut epochs = self.epochs.lock();
+        if !epochs.has_seen_sign_in {
+            return Err("no client has signed in at /identity, so there is no session to end");
+        }
+        epochs.current += 1;
+        epochs.first_valid = epochs.current;
+        Ok(())
+    }
+
+    /// Takes back every [`Self::end_all`].
+    pub(super) fn reset(&self) {
+        self.epochs.lock().first_valid = 0;
     }
 
     /// The session that a sign-in with this secret gets. A session's own token does not prolong it.
     pub(in crate::http) fn sign_in(&self, secret: &str) -> Result<Session, Ended> {
-        let epoch = self.epoch.load(Ordering::SeqCst);
+        let epoch = {
+            let mut epochs = self.epochs.lock();
+            epochs.has_seen_sign_in = true;
+            epochs.current
+        };
         let new = || Ok(Session { credential: secret.to_owned(), issued_at: self.clock.now(), epoch });
         self.resume(secret).unwrap_or_else(new)
     }
@@ -56,7 +80,9 @@ impl Sessions {
         let issued_at = Timestamp::from_micros(parts.next()?.parse().ok()?);
         let credential = String::from_utf8(URL_SAFE_NO_PAD.decode(parts.next()?).ok()?).ok()?;
         let session = Session { credential, issued_at, epoch };
-        let is_valid = epoch == self.epoch.load(Ordering::SeqCst) && self.clock.now() < session.expires_at();
+        // A reset takes back a skip of time, and so ends the sessions that began after it.
+        let is_in_time = (issued_at..session.expires_at()).contains(&self.clock.now());
+        let is_valid = is_in_time && epoch >= self.epochs.lock().first_valid;
         Some(if is_valid { Ok(session) } else { Err(Ended) })
     }
 }

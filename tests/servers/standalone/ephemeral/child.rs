@@ -66,5 +66,7 @@ fn server_ends_when_its_output_is_closed() {
         Running::start(Command::new(PROGRAM).args(["dev", "--ephemeral", "--exit-with-parent"]));
     api.get("/v2/zones").is(200);
     drop(server.0.stdout.take());
+    let log = std::io::read_to_string(server.0.stderr.take().unwrap()).unwrap();
+    assert!(log.contains("standard output was closed"), "{log}");
     assert!(until_some("the exit", || server.0.try_wait().unwrap()).success());
 }

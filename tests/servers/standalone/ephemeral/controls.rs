@@ -4,6 +4,7 @@ use hickory_proto::rr::RecordType;
 use ordain::testing::{Publishing, ServerBehaviour};
 use serde_json::{Value, json};
 
+use super::SOA;
 use super::subject::{DAY, Subject};
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::wait::until;
@@ -30,8 +31,9 @@ fn scenarios() -> Vec<(&'static str, Scenario, Value)> {
         ("a late loss", late_loss, json!([true, true])),
         ("chosen requests", chosen_requests, json!([[200, 501], [200, 502], [400, 202], [503], 200])),
         ("too few uses", too_few_uses, json!([true, false])),
-        ("ended sessions", ended_sessions, json!([[200, 401, 200], [200, 401, 200], 200])),
+        ("ended sessions", ended_sessions, json!([[200, 401, 200], [200, 401, 200], 200, 200])),
         ("served changes", served_changes, json!([["192.0.2.2"], true, []])),
+        ("a served import", served_import, json!(["192.0.2.3"])),
         // Last, because it changes what a reset returns to.
         ("a new seed", new_seed, json!([["192.0.2.2"], 200, 401])),
     ]
@@ -233,11 +235,11 @@ fn ended_sessions(subject: &Subject) -> Value {
         assert_eq!(sign_in(&session), None);
         [before, status(&session), status(&sign_in(&subject.token).unwrap())]
     };
-    json!([
-        ended_by(&|| subject.end_sessions()),
-        ended_by(&|| subject.skip_time(3601)),
-        status(&subject.token)
-    ])
+    let first = sign_in(&subject.token).unwrap();
+    let ends = [ended_by(&|| subject.end_sessions()), ended_by(&|| subject.skip_time(3601))];
+    let credential = status(&subject.token);
+    subject.reset();
+    json!([ends[0], ends[1], credential, status(&first)])
 }
 
 fn served_changes(subject: &Subject) -> Value {
@@ -255,7 +257,15 @@ fn served_changes(subject: &Subject) -> Value {
     ])
 }
 
+fn served_import(subject: &Subject) -> Value {
+    let file = format!("$ORIGIN example.net.\n{SOA}www A 192.0.2.3\n");
+    subject.client().post("/v2/zones/tasks/imports", json!({"zonefile": file})).is(202);
+    subject.wait_until_served().unwrap();
+    json!(subject.ask("www.example.net.", RecordType::A))
+}
+
 fn new_seed(subject: &Subject) -> Value {
+    subject.set_publishing(Publishing::Held);
     subject.add_record().unwrap().is(202);
     let token = subject.token_for_a_day();
     subject.skip_time(DAY / 2);

@@ -29,7 +29,7 @@ fn each_documented_operation_answers_as_documented_and_refuses_web_pages() {
         ("POST", "/time/skip", json!({"seconds": 1.5}), 200),
         ("POST", "/time/skip", json!({"seconds": -1}), 400),
         ("POST", "/publishing/wait", Value::Null, 204),
-        ("DELETE", "/sessions", Value::Null, 204),
+        ("DELETE", "/sessions", Value::Null, 409),
         ("PATCH", "/nameservers/{number}", json!({"lag_ms": 1, "behaviour": "silent"}), 204),
         ("PATCH", "/nameservers/{number}", json!({"lag": 1}), 400),
         ("GET", "/nameservers/{number}/queries", Value::Null, 200),

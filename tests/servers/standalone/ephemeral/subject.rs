@@ -191,7 +191,7 @@ impl Subject {
 
     pub(super) fn end_sessions(&self) {
         match &self.controls {
-            Controls::World(world) => world.end_sessions(),
+            Controls::World(world) => world.end_sessions().unwrap(),
             Controls::Http { port, .. } => drop(port.delete("/sessions").is(204)),
         }
     }

@@ -385,10 +385,11 @@ pub async fn pending(tx: &mut dyn Tx) -> Result<Vec<ZoneId>, StoreError> {
 }
 
 /// The name of a zone whose last change the name servers lack, for a test that waits. A secondary zone's ERROR does not
-/// count, because it may concern its master.
+/// count, because it may concern its master. A running import counts, although its zone has no name yet.
 pub async fn first_unserved(tx: &mut dyn Tx) -> Result<Option<String>, StoreError> {
     let sql = "SELECT name FROM zones WHERE deleted = '0' \
-               AND (status = 'PENDING' OR (status = 'ERROR' AND kind <> 'SECONDARY')) LIMIT 1";
+               AND (status = 'PENDING' OR (status = 'ERROR' AND kind <> 'SECONDARY')) \
+               UNION ALL SELECT 'an imported zone' FROM tasks WHERE status = 'PENDING' AND kind = 'IMPORT' LIMIT 1";
     tx.rows(sql, Vec::new()).await?.pop().map(|mut row| row.text("name")).transpose()
 }
 
