@@ -3,7 +3,6 @@
 /// What happens to the changes of all zones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
-#[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "only `testing` exports it"))]
 pub enum Publishing {
     /// They are served, and become ACTIVE. So do those that were held or have failed.
     #[default]

@@ -19,10 +19,10 @@ pub(super) fn receive(socket: &Datagrams, requests: &mut Requests, if_empty: IfE
     if if_empty == IfEmpty::Wait {
         poll(&mut [PollFd::new(socket.socket.as_fd(), PollFlags::POLLIN)], WAIT_MILLIS)?;
     }
-    let mut control = cmsg_space!(in6_pktinfo, in_pktinfo);
+    let mut control = socket.is_wildcard.then(|| cmsg_space!(in6_pktinfo, in_pktinfo));
     for buffer in requests.buffers.chunks_mut(BUFFER_SIZE) {
         let parts = &mut [IoSliceMut::new(buffer)];
-        match recvmsg(socket.as_raw_fd(), parts, Some(&mut control), MsgFlags::MSG_DONTWAIT) {
+        match recvmsg(socket.as_raw_fd(), parts, control.as_deref_mut(), MsgFlags::MSG_DONTWAIT) {
             Ok(message) => requests.received.push((message.bytes, sender_of(&message))),
             Err(Errno::EAGAIN) if if_empty == IfEmpty::Wait || !requests.received.is_empty() => break,
             Err(error) => return Err(error),
