@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 
 use ordain_domain::dns::name_pattern::split_at_wildcards;
 use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::ids::ZoneId;
 use ordain_domain::page::Scope;
 
 use super::driver::Dialect;
@@ -78,6 +79,30 @@ impl Query {
             values.resize(values.len().next_power_of_two(), last);
         }
         self.bind_list(values)
+    }
+
+    /// Appends the table `r`, which has a zone's recordsets at these name keys. Its work does not grow with the zone.
+    ///
+    /// For a list after `IN`, PostgreSQL's generic plan assumes a zone of average size, and reads all of a large one. So
+    /// it is made to look each key up.
+    pub(crate) fn recordsets_at(
+        &mut self,
+        dialect: Dialect,
+        zone: ZoneId,
+        keys: impl IntoIterator<Item = String>,
+    ) -> &mut Self {
+        let mut keys = Vec::from_iter(BTreeSet::from_iter(keys).into_iter().map(Value::from));
+        let zone = self.argument(zone);
+        let in_zone = format!("SELECT * FROM recordsets WHERE zone_id = {zone} AND name_key");
+        if dialect == Dialect::Sqlite || keys.len() <= 1 {
+            return self.push(&format!("({in_zone} IN ")).bind_set(keys).push(") r");
+        }
+        // The padding limits the number of distinct prepared statements.
+        keys.resize(keys.len().next_power_of_two(), Value::Null);
+        let keys = Vec::from_iter(keys.into_iter().map(|key| self.argument(key))).join(", ");
+        self.push(&format!(
+            "unnest(ARRAY[{keys}]::text[]) k (key) CROSS JOIN LATERAL ({in_zone} = k.key OFFSET 0) r"
+        ))
     }
 
     /// Appends ` AND column = text`, or a pattern match if `text` contains the wildcard `*`.

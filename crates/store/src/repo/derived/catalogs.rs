@@ -18,8 +18,7 @@ use ordain_domain::zone::recordset::Recordset;
 use crate::driver::Tx;
 use crate::error::StoreError;
 use crate::repo::recordsets::{self, RecordsetKey};
-use crate::sql::Query;
-use crate::value::{Value, args};
+use crate::value::args;
 
 const PAGE_SIZE: u32 = 2000;
 
@@ -38,10 +37,8 @@ pub async fn members_among(
     (id, name): (ZoneId, &Name),
     zones: &[Membership],
 ) -> Result<Vec<Recordset>, StoreError> {
-    let keys = zones.iter().map(|(zone, _)| Ok(Value::from(member_name(name, *zone)?.key().as_str())));
-    let mut query =
-        Query::new(&format!("SELECT {} FROM {} AND r.zone_id = ", recordsets::COLUMNS, recordsets::FROM));
-    query.bind(id).push(" AND r.name_key IN ").bind_set(keys.collect::<Result<_, StoreError>>()?);
+    let keys = zones.iter().map(|(zone, _)| Ok(member_name(name, *zone)?.key()));
+    let query = recordsets::select_at(tx.dialect(), id, keys.collect::<Result<Vec<_>, StoreError>>()?);
     tx.rows(query.sql, query.args).await?.into_iter().map(recordsets::read).collect()
 }
 

@@ -16,7 +16,7 @@ use crate::row::Row;
 use crate::sql::Query;
 use crate::value::args;
 
-const SELECT: &str = "SELECT name_key, kind, ttl, records FROM recordsets WHERE zone_id = ";
+const SELECT: &str = "SELECT name_key, kind, ttl, records FROM ";
 const PAGE_SIZE: usize = 4096;
 
 /// Names by their position in canonical order.
@@ -60,10 +60,7 @@ pub async fn at(tx: &mut dyn Tx, zone: &Zone, names: Vec<Name>) -> Result<Source
     let keys: Vec<String> = sources.values().map(|source| source.name.key()).collect();
     for keys in keys.chunks(LOOKUP_BATCH) {
         let mut query = Query::new(SELECT);
-        query
-            .bind(zone.id)
-            .push(" AND name_key IN ")
-            .bind_set(keys.iter().map(|key| key.as_str().into()).collect());
+        query.recordsets_at(tx.dialect(), zone.id, keys.iter().cloned());
         for row in tx.rows(query.sql, query.args).await? {
             add(&mut sources, zone, row)?;
         }
@@ -76,7 +73,7 @@ pub async fn all(tx: &mut dyn Tx, zone: &Zone) -> Result<Sources, StoreError> {
     let (mut sources, mut after) = (Sources::new(), None::<(Name, RecordType)>);
     loop {
         let mut query = Query::new(SELECT);
-        query.bind(zone.id);
+        query.push("recordsets WHERE zone_id = ").bind(zone.id);
         if let Some((name, kind)) = after.take() {
             query.push(" AND (name_key, kind) > (").bind(name.key()).push(", ").bind(kind).push(")");
         }

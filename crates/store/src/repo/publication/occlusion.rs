@@ -23,7 +23,9 @@ use crate::value::args;
 /// SQL condition: the zone `$1` has a DNAME recordset. `name <> ''` and the order select the index on zone and type.
 pub(in crate::repo) const HAS_DNAME: &str = "(SELECT d.id FROM recordsets d WHERE d.zone_id = $1 AND d.kind = 'TYPE39' \
      AND d.name <> '' ORDER BY d.kind, d.id LIMIT 1) IS NOT NULL";
-const SELECT: &str = "SELECT name_key, kind, project_id FROM recordsets WHERE records <> '[]' AND zone_id = ";
+const SELECT: &str = "SELECT name_key, kind, project_id FROM ";
+/// Follows [`SELECT`], and is followed by the zone's id.
+const IN_ZONE: &str = "recordsets WHERE records <> '[]' AND zone_id = ";
 /// Maximum names per statement.
 const BATCH_SIZE: usize = 512;
 /// Beyond this number of names, the database returns all rows instead of comparing each with every name.
@@ -58,7 +60,7 @@ pub async fn cuts_above(
     let mut cuts = Cuts::default();
     if lookups > BATCH_SIZE {
         // `name <> ''` selects the index on zone and type.
-        let sql = format!("{SELECT}$1 AND kind IN ('NS', 'TYPE39') AND name <> '' LIMIT $2");
+        let sql = format!("{SELECT}{IN_ZONE}$1 AND kind IN ('NS', 'TYPE39') AND name <> '' LIMIT $2");
         let rows = tx.rows(sql, args![zone, lookups]).await?;
         if rows.len() < lookups {
             for row in rows {
@@ -75,8 +77,8 @@ pub async fn cuts_above(
     }
     for keys in Vec::from_iter(keys).chunks(BATCH_SIZE) {
         let mut query = Query::new(SELECT);
-        query.bind(zone).push(" AND kind IN ('NS', 'TYPE39') AND name_key IN ");
-        query.bind_set(keys.iter().map(|key| key.as_str().into()).collect());
+        query.recordsets_at(tx.dialect(), zone, keys.iter().cloned());
+        query.push(" WHERE records <> '[]' AND kind IN ('NS', 'TYPE39')");
         for row in tx.rows(query.sql, query.args).await? {
             let set = served(row)?;
             cuts.insert(apex, &set.name, set.kind);
@@ -122,7 +124,7 @@ pub async fn find_within<T: Send>(
     let (mut found, mut after) = (Vec::new(), None::<Served>);
     while !names.is_empty() && found.len() < limit {
         let mut query = Query::new(SELECT);
-        query.bind(zone);
+        query.push(IN_ZONE).bind(zone);
         if names.len() <= MAX_SUFFIXES {
             let ends_with = |name: &&Name| {
                 let suffix = format!("CAST({} AS TEXT)", query.argument(name.key()));
@@ -161,8 +163,8 @@ pub async fn find_at<T: Send>(
     let mut found = Vec::new();
     for keys in Vec::from_iter(keys).chunks(BATCH_SIZE) {
         let mut query = Query::new(SELECT);
-        query.bind(zone).push(" AND name_key IN ");
-        query.bind_set(keys.iter().map(|key| key.as_str().into()).collect()).push(" ORDER BY name_key, kind");
+        query.recordsets_at(tx.dialect(), zone, keys.iter().cloned());
+        query.push(" WHERE records <> '[]' ORDER BY name_key, kind");
         for row in tx.rows(query.sql, query.args).await? {
             found.extend(select(&served(row)?));
             if found.len() == limit {

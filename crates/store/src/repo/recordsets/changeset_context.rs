@@ -12,7 +12,8 @@ use ordain_domain::zone::Zone;
 use ordain_domain::zone::recordset::Recordset;
 
 use super::RecordsetKey;
-use super::row::{self, COLUMNS, FROM};
+use super::row::{self, FROM};
+use crate::driver::Dialect;
 use crate::driver::Tx;
 use crate::error::StoreError;
 use crate::repo::BoundQuery;
@@ -79,7 +80,7 @@ pub async fn load_context_and_dname(
     keys.dedup();
     let mut rows = HashMap::new();
     for keys in keys.chunks(BATCH_SIZE) {
-        let (sql, args) = at_names(zone.id, keys);
+        let (sql, args) = at_names(tx.dialect(), zone.id, keys);
         rows.extend(by_key(tx.rows(sql, args).await?)?);
     }
     let quotas = match &zone.project_id {
@@ -114,13 +115,12 @@ pub async fn load_at_names(
     if names.is_empty() {
         return Ok(Vec::new());
     }
-    let queries = names.iter().map(|(zone, keys)| at_names(*zone, keys)).collect();
+    let queries = names.iter().map(|(zone, keys)| at_names(tx.dialect(), *zone, keys)).collect();
     tx.query_merged(queries).await?.into_iter().map(by_key).collect()
 }
 
-fn at_names(zone: ZoneId, keys: &[String]) -> BoundQuery {
-    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
-    query.bind(zone).push(" AND r.name_key IN ").bind_list(keys.iter().map(String::as_str));
+fn at_names(dialect: Dialect, zone: ZoneId, keys: &[String]) -> BoundQuery {
+    let query = row::select_at(dialect, zone, keys.iter().cloned());
     (query.sql.into(), query.args)
 }
 

@@ -30,16 +30,20 @@ pub async fn at_names(
 ) -> Result<(Vec<Stored>, Vec<Name>), StoreError> {
     let (mut sets, mut children) = (Vec::new(), Vec::new());
     for names in names.chunks(BATCH_SIZE) {
-        let keys = || names.iter().map(|name| Value::from(name.key())).collect();
         let mut own = Query::new(
             "SELECT r.name, r.kind, CASE WHEN r.kind IN ('A', 'AAAA', 'CNAME', 'MX', 'NS', 'TXT', 'TYPE240') \
              THEN r.records ELSE '[]' END AS records \
-             FROM recordsets r WHERE r.records <> '[]' AND NOT (r.managed AND r.kind IN ('A', 'AAAA', 'PTR') AND EXISTS \
-             (SELECT 1 FROM aliases a WHERE a.name_key = r.name_key AND a.zone_id = r.zone_id)) AND r.zone_id = ",
+             FROM ",
         );
-        own.bind(zone).push(" AND r.name_key IN ").bind_set(keys());
+        own.recordsets_at(tx.dialect(), zone, names.iter().map(Name::key)).push(
+            " WHERE r.records <> '[]' AND NOT (r.managed AND r.kind IN ('A', 'AAAA', 'PTR') AND EXISTS \
+             (SELECT 1 FROM aliases a WHERE a.name_key = r.name_key AND a.zone_id = r.zone_id))",
+        );
         let mut below = Query::new("SELECT name FROM zones WHERE deleted = '0' AND parent_id = ");
-        below.bind(zone).push(" AND name_key IN ").bind_set(keys());
+        below
+            .bind(zone)
+            .push(" AND name_key IN ")
+            .bind_set(names.iter().map(|name| Value::from(name.key())).collect());
         let queries = vec![(own.sql.into(), own.args), (below.sql.into(), below.args)];
         let mut results = tx.query_all(queries).await?.into_iter();
         for row in results.next().unwrap_or_default() {

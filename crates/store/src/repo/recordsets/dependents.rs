@@ -77,9 +77,8 @@ pub async fn search(
         }
     }
     for owners in reach.owners.chunks(BATCH_SIZE) {
-        let mut query = in_zone(zone.id);
-        query.push(" AND NOT r.managed AND r.name_key IN ");
-        query.bind_set(owners.iter().map(|name| Value::from(name.key())).collect());
+        let mut query = Query::new(&select());
+        query.recordsets_at(dialect, zone.id, owners.iter().map(Name::key)).push(" WHERE NOT r.managed");
         queries.push(query);
     }
     // The index lacks managed recordsets, of which only this one can lose its targets.
@@ -199,11 +198,11 @@ pub async fn earlier(
             );
             query.push("FROM zone_journal WHERE zone_id = ").bind(zone).and_equal("generation", generation);
             // An ALIAS has up to three entries.
-            query.push(" ORDER BY seq LIMIT ").bind(3 * MAX_CHANGES).push(") j WHERE ");
+            query.push(" ORDER BY seq LIMIT ").bind(3 * MAX_CHANGES).push(") j WHERE name_key IN ");
+            query.bind_set(names.iter().map(|name| Value::from(name.key())).collect());
         } else {
-            query.push("recordsets WHERE zone_id = ").bind(zone).push(" AND ");
+            query.recordsets_at(tx.dialect(), zone, names.iter().map(Name::key));
         }
-        query.push("name_key IN ").bind_set(names.iter().map(|name| Value::from(name.key())).collect());
         for mut row in tx.rows(query.sql, query.args).await? {
             let key = (row.name("name")?, row.record_type("kind")?);
             let records: Option<Vec<String>> =

@@ -43,6 +43,7 @@ pub use self::past::managed_ds_at;
 pub use self::past::{PastPage, PastSet, page_at};
 use self::row::OWN_COLUMNS;
 pub use self::row::RecordsetKey;
+pub(super) use self::row::select_at;
 pub(super) use self::row::{COLUMNS, FROM, recordset as read};
 use crate::driver::Tx;
 use crate::error::StoreError;

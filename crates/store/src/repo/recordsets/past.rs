@@ -93,24 +93,20 @@ pub async fn managed_ds_at(
     at: Generation,
     page: &PastPage,
 ) -> Result<HashSet<String>, StoreError> {
-    let keys = page.sets.iter().filter(|past| past.kind == RecordType::DS).map(|past| past.name.key().into());
-    let keys: Vec<Value> = keys.collect();
+    let keys = Vec::from_iter(
+        page.sets.iter().filter(|past| past.kind == RecordType::DS).map(|past| past.name.key()),
+    );
     if keys.is_empty() {
         return Ok(HashSet::new());
     }
-    let mut current = Query::new("SELECT name_key, managed FROM recordsets WHERE zone_id = ");
-    current
-        .bind(zone.id)
-        .push(" AND kind = ")
-        .bind(RecordType::DS)
-        .push(" AND name_key IN ")
-        .bind_set(keys.clone());
+    let mut current = Query::new("SELECT name_key, managed FROM ");
+    current.recordsets_at(tx.dialect(), zone.id, keys.clone()).push(" WHERE kind = ").bind(RecordType::DS);
     let mut changes = Query::new(&format!(
         "SELECT lower(name) AS name_key, {} AS managed FROM zone_journal WHERE zone_id = ",
         journal::IS_MANAGED
     ));
     changes.bind(zone.id).push(" AND generation > ").bind(at).push(" AND kind = ").bind(RecordType::DS);
-    changes.push(" AND lower(name) IN ").bind_set(keys);
+    changes.push(" AND lower(name) IN ").bind_set(keys.into_iter().map(Value::from).collect());
     changes.push(" ORDER BY generation DESC, seq DESC");
     // The oldest change comes last, and describes the recordset as it was at the generation.
     let mut managed = HashMap::new();

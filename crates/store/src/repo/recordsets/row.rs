@@ -7,12 +7,27 @@ use ordain_domain::zone::Zone;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::status::{Action, Progress, Status};
 
+use crate::driver::Dialect;
 use crate::error::StoreError;
 use crate::row::Row;
+use crate::sql::Query;
 use crate::table::{Table, columns, statement};
 
 /// The FROM clause for [`COLUMNS`], excluding deleted zones.
 pub(in crate::repo) const FROM: &str = "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
+
+/// Selects the [`COLUMNS`] of a live zone's recordsets at these name keys.
+pub(in crate::repo) fn select_at(
+    dialect: Dialect,
+    zone: ZoneId,
+    keys: impl IntoIterator<Item = String>,
+) -> Query {
+    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM "));
+    query
+        .recordsets_at(dialect, zone, keys)
+        .push(" JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0' AND z.id = $1");
+    query
+}
 
 columns! {
     Recordset in "recordsets" as "r", versioned "recordset";
