@@ -26,6 +26,7 @@ use ordain_domain::zone::parent::key_check::{Answer, HOW_TO_FORCE_IMPORT};
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::task::{TaskOutcome, TaskStatus};
 use ordain_domain::zone::{SoaTimers, ZoneKind};
+use ordain_runtime::sync::fair_limit::Permit;
 use ordain_store::repo::admin::quotas;
 use ordain_store::repo::tasks::{self, Held};
 use ordain_store::repo::{aliases, imports, recordsets, zones};
@@ -129,6 +130,7 @@ impl CentralService {
         &self,
         held: &Held,
         order: ImportOrder,
+        permit: &mut Option<Permit>,
         report: &mut Report,
     ) -> Result<(), Fault> {
         let ImportOrder {
@@ -213,8 +215,8 @@ impl CentralService {
         let cx = Cx::new(caller, Duration::from_secs(120));
         let addresses = self.resolve_imported(&cx, &new, &admitted, unresolved).await?;
         // The parent is asked last, because writing a large zone takes minutes.
-        new.parent =
-            self.ask_parent(&cx.detached(2 * parent_check::MAX_WAIT), &new.request.name, force).await?;
+        let (name, limit) = (&new.request.name, parent_check::MAX_WAIT);
+        new.parent = self.ask_parent_in_place_of(permit, &cx.detached(2 * limit), name, force, limit).await?;
         new.now = self.clock.now();
         self.complete_import(&cx, held, &new, &addresses, report).await
     }

@@ -17,7 +17,7 @@ use ordain_domain::ids::TaskId;
 use ordain_domain::page::Page;
 use ordain_domain::tenancy::quota::Resource;
 use ordain_domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
-use ordain_runtime::sync::fair_limit::{Limits, Ticket};
+use ordain_runtime::sync::fair_limit::{Limits, Permit, Ticket};
 use ordain_runtime::sync::spawn::spawn_boxed;
 use ordain_runtime::telemetry::operation;
 use ordain_store::Tx;
@@ -132,8 +132,8 @@ impl Handle<RunTasks> for CentralService {
         let mut taken = 0;
         for (id, project) in free {
             // A job whose project has no free permit waits for one, here or on another instance.
-            let Some(_permit) = self.jobs.admit(&project).ok().and_then(Ticket::try_run) else { continue };
-            taken += u64::from(self.run(id).await?);
+            let Some(permit) = self.jobs.admit(&project).ok().and_then(Ticket::try_run) else { continue };
+            taken += u64::from(self.run(id, permit).await?);
         }
         Ok(taken)
     }
@@ -231,15 +231,16 @@ impl CentralService {
         let (central, id, project) = (self.clone(), task.id, task.project_id.clone());
         spawn_boxed(async move {
             let Ok(ticket) = central.jobs.admit(&project) else { return };
-            let _permit = ticket.run().await;
-            if let Err(fault) = operation::scope("zone_file_job", None, central.run(id)).await {
+            let permit = ticket.run().await;
+            if let Err(fault) = operation::scope("zone_file_job", None, central.run(id, permit)).await {
                 tracing::info!(task = %id, %fault, "zone import or export interrupted; it will be resumed");
             }
         });
     }
 
     /// Claims and runs a job. Returns false if it could not be claimed.
-    async fn run(&self, id: TaskId) -> Result<bool, Fault> {
+    async fn run(&self, id: TaskId, permit: Permit) -> Result<bool, Fault> {
+        let mut permit = Some(permit);
         let now = self.clock.now();
         let held = self.store.transact(|tx| Box::pin(tasks::hold(tx, id, now, now.plus(CLAIM_TTL)))).await?;
         let Some(mut held) = held else { return Ok(false) };
@@ -265,7 +266,7 @@ impl CentralService {
                 tokio::select! {
                     // Prefer the result: completing the job also ends the claim.
                     biased;
-                    done = self.import(&held, order, &mut report) => done,
+                    done = self.import(&held, order, &mut permit, &mut report) => done,
                     lost = self.renew_claim(&held) => Err(lost),
                 }
             }

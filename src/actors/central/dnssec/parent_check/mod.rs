@@ -18,7 +18,7 @@ use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
 use ordain_domain::zone::parent::key_check::Answer;
 use ordain_domain::zone::parent::{self, Parent};
-use ordain_runtime::sync::fair_limit::{FairLimit, Limits};
+use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
 use tokio::time::Instant;
 
 pub(crate) use self::hosted::{admit, expect_valid_children, readmit};
@@ -81,6 +81,19 @@ impl CentralService {
         force: bool,
         limit: Duration,
     ) -> Result<Answer, Fault> {
+        self.ask_parent_in_place_of(&mut None, cx, zone, force, limit).await
+    }
+
+    /// Like [`Self::ask_parent_within`]. It gives up `permit` once the lookup has its turn, which limits the caller from
+    /// then on. So a slow parent does not hold up the project's other jobs.
+    pub(crate) async fn ask_parent_in_place_of(
+        &self,
+        permit: &mut Option<Permit>,
+        cx: &Cx,
+        zone: &Name,
+        force: bool,
+        limit: Duration,
+    ) -> Result<Answer, Fault> {
         if force {
             return Ok(Answer::Forced);
         } else if !self.parents.lookups.covers(zone) {
@@ -91,6 +104,7 @@ impl CentralService {
         let turn = self.parents.lookups.turns.acquire(&cx.caller.project, deadline).await.map_err(|_| {
             Fault::unavailable("parent_lookups_busy", "Too many parent zones are being asked; retry later")
         })?;
+        drop(permit.take());
         let found = self.look_up_parent(cx, zone, limit.min(cx.remaining() / 2)).await;
         turn.release_after(PAUSE);
         Ok(match found {
