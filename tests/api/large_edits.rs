@@ -62,3 +62,73 @@ fn edits_of_over_1000_recordsets_are_atomic() {
         assert_eq!(count(&copy, "192.0.2.1").await, SETS);
     });
 }
+
+/// In a large zone, a merge and an undo load only the names that they read.
+#[test]
+fn plan_does_not_depend_on_the_size_of_the_zone() {
+    const SNIPPETS: [&str; 9] = [
+        "*.apps A 192.0.2.9",
+        "WWW A 192.0.2.9",
+        "www CNAME other.example.net.",
+        "alias A 192.0.2.9",
+        "host.child A 192.0.2.9",
+        "host.moved A 192.0.2.9",
+        "mail CNAME other.example.net.",
+        "@ MX 10 other.example.net.",
+        "@ TXT \"v=spf1 include:news.example.net -all\"",
+    ];
+    let wire = &Wire::Codec;
+    wire.run(async {
+        let rig = Rig::configured(wire, |config| {
+            config.central.quotas.zone_recordsets = 1300;
+            config.central.quotas.zone_records = 1300;
+        })
+        .await;
+        let member = rig.member();
+        let id = member.zone("example.org.").await;
+        let api = member.in_zone(&id);
+        let write =
+            async |changes: Vec<Value>| api.post("/changesets", json!({"changes": changes})).await.is(202);
+        write(vec![
+            upsert("*.apps.example.org.", "A", &["192.0.2.1"]),
+            upsert("one.apps.example.org.", "A", &["192.0.2.2"]),
+            upsert("www.example.org.", "A", &["192.0.2.3"]),
+            upsert("alias.example.org.", "CNAME", &["www.example.org."]),
+            upsert("child.example.org.", "NS", &["ns.example.net."]),
+            upsert("moved.example.org.", "DNAME", &["example.net."]),
+            upsert("mail.example.org.", "A", &["192.0.2.4"]),
+            upsert("example.org.", "MX", &["10 mail.example.org."]),
+            upsert("example.org.", "TXT", &["\"v=spf1 mx a:www.example.org -all\""]),
+        ])
+        .await;
+        write(vec![upsert("*.apps.example.org.", "A", &["192.0.2.5"]), delete("www.example.org.", "A")])
+            .await;
+        write(vec![upsert("www.example.org.", "A", &["192.0.2.6"])]).await;
+        let merges = [false, true].into_iter().flat_map(|replace| {
+            SNIPPETS.map(|snippet| json!({"merge": {"snippet": snippet, "replace": replace}}))
+        });
+        let edits =
+            Vec::from_iter(merges.chain([3, 4].map(|change| json!({"undo": {"generation": change}}))));
+        let plans = async || {
+            let mut plans = Vec::new();
+            for edit in &edits {
+                let plan = api.post("/plans", edit).await.is(200);
+                let parts = ["/changeset/changes", "/errors", "/warnings", "/notes"];
+                plans.push((edit, parts.map(|part| plan.body.pointer(part).cloned())));
+            }
+            plans
+        };
+        let small = plans().await;
+        for part in 0..3 {
+            let has_items = |found: &Option<Value>| found.as_ref().is_some_and(|list| !list[0].is_null());
+            assert!(small.iter().any(|(_, parts)| has_items(&parts[part])), "no plan has part {part}");
+        }
+        write(Vec::from_iter(
+            (0..SETS).map(|at| upsert(&format!("h{at}.example.org."), "A", &["192.0.2.7"])),
+        ))
+        .await;
+        for (large, small) in plans().await.iter().zip(&small) {
+            assert_eq!(large, small);
+        }
+    });
+}

@@ -10,6 +10,7 @@ use std::time::Duration;
 use actix_web::{HttpResponse, HttpResponseBuilder};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
+use ordain_domain::zone::Zone;
 use ordain_domain::zone::changeset::{Applied, Effect, ItemOutcome};
 use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES};
 use ordain_domain::zone::check::{self, Code, Site, Warning, losses};
@@ -18,12 +19,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{HandlerResult, method_not_allowed};
-use crate::actors::central::api::warnings::{Call, CheckWrite, CheckZone, CheckedChange};
+use crate::actors::central::api::Central;
+use crate::actors::central::api::warnings::{Call, CheckMerge, CheckWrite, CheckZone, CheckedChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{Operation, Parameter};
 use crate::http::routes::Routes;
+use crate::transport::{Message, Open};
 
 const WARNING_HEADER: &str = "X-Ordain-Warning";
 const NOTE_HEADER: &str = "X-Ordain-Note";
@@ -180,8 +183,16 @@ fn fitting(warnings: &[Warning], count: usize, mut room: usize) -> Vec<&Warning>
     warnings.iter().take(count).filter(fits).collect()
 }
 
-async fn ask(ctx: &Ctx, apex: &Name, write: CheckWrite, timeout: Duration) -> Vec<Warning> {
-    match ctx.api.central.call(&ctx.cx.within(timeout), write).await {
+/// The warnings and the notes about the records that depend on the changes of a planned merge.
+pub(super) async fn of_merge(ctx: &Ctx, zone: &Zone, changes: Vec<CheckedChange>) -> Vec<Warning> {
+    ask(ctx, &zone.name, CheckMerge { zone_id: zone.id, changes }, CHANGESET_TIMEOUT).await
+}
+
+async fn ask<M>(ctx: &Ctx, apex: &Name, check: M, timeout: Duration) -> Vec<Warning>
+where
+    M: Message<To = Central, Reply = Open<Vec<Warning>>>,
+{
+    match ctx.api.central.call(&ctx.cx.within(timeout), check).await {
         Ok(found) => found.into_inner(),
         Err(fault) => {
             tracing::debug!(%fault, "failed to check a write for mistakes");

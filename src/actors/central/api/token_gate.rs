@@ -21,7 +21,7 @@ use super::outbox::EmitFault;
 use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
-use super::warnings::{CheckWrite, CheckZone, GetZoneWarnings};
+use super::warnings::{CheckMerge, CheckWrite, CheckZone, GetZoneWarnings};
 use super::zone_status::GetZoneStatus;
 use super::zones::{FindZones, GetZone, GetZoneNameservers};
 use crate::transport::{Cx, Fault, Message as _};
@@ -38,6 +38,7 @@ const WITHIN_RULES: &[&str] = &[
     FindPreviousSerials::NAME,
     GetZoneWarnings::NAME,
     CheckZone::NAME,
+    CheckMerge::NAME,
     CheckWrite::NAME,
     GetZoneQuotas::NAME,
     GetPropagation::NAME,

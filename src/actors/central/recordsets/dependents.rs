@@ -11,6 +11,7 @@ use ordain_domain::zone::alias::ADDRESS_TYPES;
 use ordain_domain::zone::check::Set;
 use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, Reach};
 use ordain_domain::zone::check::dependents::Place;
+use ordain_domain::zone::generation::Generation;
 use ordain_domain::zone::occlusion::Served;
 use ordain_domain::zone::recordset_rules::is_delegation;
 use ordain_store::repo::occlusion;
@@ -18,7 +19,7 @@ use ordain_store::repo::recordsets::dependents::Candidate;
 use ordain_store::repo::recordsets::{self, dependents};
 use ordain_store::{StoreError, Tx};
 
-use crate::actors::central::api::warnings::CheckWrite;
+use crate::actors::central::api::warnings::CheckedChange;
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::transport::Cx;
 
@@ -35,12 +36,14 @@ pub(super) type Gap = Option<&'static str>;
 /// The changes of a write, each with its earlier records.
 pub(super) async fn edits(
     tx: &mut dyn Tx,
-    write: &CheckWrite,
+    zone_id: ZoneId,
+    changes: &[CheckedChange],
+    written_in: Option<Generation>,
     gap: &mut Gap,
 ) -> Result<Vec<Edit>, StoreError> {
     let mut parsed = Vec::new();
     let mut unknown = Vec::new();
-    for (count, change) in (1_usize..).zip(write.changes.iter().take(MAX_CHANGES)) {
+    for (count, change) in (1_usize..).zip(changes.iter().take(MAX_CHANGES)) {
         if count.is_multiple_of(SETS_PER_YIELD) {
             tokio::task::yield_now().await;
         }
@@ -50,7 +53,7 @@ pub(super) async fn edits(
         }
         parsed.push((change.before.as_ref(), after));
     }
-    let earlier = dependents::earlier(tx, write.zone_id, write.written_in, &unknown).await?;
+    let earlier = dependents::earlier(tx, zone_id, written_in, &unknown).await?;
     let mut edits = Vec::new();
     for (before, after) in parsed {
         edits.push(match (before, earlier.get(&(after.name.clone(), after.kind))) {

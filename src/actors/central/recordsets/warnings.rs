@@ -11,7 +11,7 @@ use ordain_domain::auth::policy::Target;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::pool::ns_addresses;
 use ordain_domain::zone::alias::ADDRESS_TYPES;
-use ordain_domain::zone::check::changes::{Changed, MAX_CHANGES, MAX_WARNINGS, Reach};
+use ordain_domain::zone::check::changes::{Changed, Edit, MAX_CHANGES, MAX_WARNINGS, Reach};
 use ordain_domain::zone::check::dependents::Place;
 use ordain_domain::zone::check::{self, Code, Excerpt, Set, Site, Warning, losses, neighbours};
 use ordain_domain::zone::recordset::Recordset;
@@ -23,7 +23,7 @@ use ordain_store::{StoreError, Tx};
 use super::dependents::{self, Gap, MAX_SCANNED_SETS, SETS_PER_YIELD};
 use super::excerpts::{self, Extent, MAX_ROUNDS, load, load_missing};
 use crate::actors::central::CentralService;
-use crate::actors::central::api::warnings::{CheckWrite, CheckZone, CheckedPage};
+use crate::actors::central::api::warnings::{CheckMerge, CheckWrite, CheckZone, CheckedPage};
 use crate::actors::central::policy::authorize::has_direct_access;
 use crate::transport::{Cx, Fault, Handle, Open};
 
@@ -33,6 +33,7 @@ const PAGE_SIZE: u16 = 1000;
 const PAGE_WARNINGS: usize = 200;
 /// The recordsets below a child zone that are checked.
 const MAX_HIDDEN_BY_CHILD: usize = 20;
+const TOO_LONG: &str = "it took too long";
 
 impl Handle<CheckZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckZone) -> Result<Open<CheckedPage>, Fault> {
@@ -59,6 +60,14 @@ impl Handle<CheckZone> for CentralService {
 impl Handle<CheckWrite> for CentralService {
     async fn handle(&self, cx: &Cx, m: CheckWrite) -> Result<Open<Vec<Warning>>, Fault> {
         self.check_changed_sets(cx, &m).await.map(Open)
+    }
+}
+
+impl Handle<CheckMerge> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CheckMerge) -> Result<Open<Vec<Warning>>, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
+        Ok(Open(self.store.read(|tx| Box::pin(of_merge(tx, cx, &zone, &m))).await?))
     }
 }
 
@@ -128,7 +137,7 @@ async fn of_write(
     write: &CheckWrite,
 ) -> Result<Vec<Warning>, StoreError> {
     let mut gap = None;
-    let edits = dependents::edits(tx, write, &mut gap).await?;
+    let edits = dependents::edits(tx, write.zone_id, &write.changes, write.written_in, &mut gap).await?;
     let changes: Vec<Set> = edits.iter().map(|edit| edit.after.clone()).collect();
     let site = site(tx, cx, zone, &changes).await?;
     let mut excerpt = Excerpt::default();
@@ -138,7 +147,7 @@ async fn of_write(
         }
     }
     let related = in_zone(tx, zone, &site, &changes, Extent::All(cx), &mut excerpt, &mut gap).await?;
-    let mut is_late = related.len() < changes.len();
+    let is_late = related.len() < changes.len();
     let mut related = related.into_iter();
     let mut found = losses::of(&edits);
     let mut own = Vec::new();
@@ -150,19 +159,58 @@ async fn of_write(
         }
     }
     found.splice(..0, own);
-    let reach = Reach::of(&zone.name, &edits);
-    if !reach.is_empty() {
-        let sets = dependents::find(tx, cx, zone, &edits, &reach, &mut gap).await?;
-        let compare = |(set, place): &(Set, Place), excerpt: &Excerpt| {
-            check::dependents::check(&site, set, *place, excerpt)
-        };
-        let remarks = excerpts::judge(tx, zone.id, &sets, Extent::All(cx), &mut excerpt, compare).await?;
-        is_late |= remarks.len() < sets.len();
-        for ((set, _), remarks) in sets.iter().zip(remarks) {
-            found.extend(remarks.unwrap_or_else(|| vec![set.unchecked()]));
+    let search = Search { site: &site, edits: &edits, reach: Reach::of(&zone.name, &edits), is_merge: false };
+    found.extend(search.remarks(tx, cx, zone, &mut excerpt, &mut gap).await?);
+    Ok(listed(zone, found, gap.or_else(|| is_late.then_some(TOO_LONG))))
+}
+
+async fn of_merge(
+    tx: &mut dyn Tx,
+    cx: &Cx,
+    zone: &Zone,
+    merge: &CheckMerge,
+) -> Result<Vec<Warning>, StoreError> {
+    let (mut excerpt, mut gap) = (Excerpt::default(), None);
+    let edits = dependents::edits(tx, zone.id, &merge.changes, None, &mut gap).await?;
+    edits.iter().for_each(|edit| excerpt.change(edit));
+    // The dry run of the merge's change set has the remarks about other zones.
+    let reach = Reach { crosses_zones: false, ..Reach::of(&zone.name, &edits) };
+    let search = Search { site: &Site::new(zone.name.clone(), None), edits: &edits, reach, is_merge: true };
+    let found = search.remarks(tx, cx, zone, &mut excerpt, &mut gap).await?;
+    Ok(listed(zone, found, gap))
+}
+
+/// The search for the recordsets that depend on some edits.
+struct Search<'a> {
+    site: &'a Site,
+    edits: &'a [Edit],
+    reach: Reach,
+    is_merge: bool,
+}
+
+impl Search<'_> {
+    /// `excerpt` must have the edits.
+    async fn remarks(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        zone: &Zone,
+        excerpt: &mut Excerpt,
+        gap: &mut Gap,
+    ) -> Result<Vec<Warning>, StoreError> {
+        if self.reach.is_empty() {
+            return Ok(Vec::new());
         }
+        let sets = dependents::find(tx, cx, zone, self.edits, &self.reach, gap).await?;
+        let check = if self.is_merge { check::dependents::check_merged } else { check::dependents::check };
+        let compare = |(set, place): &(Set, Place), excerpt: &Excerpt| check(self.site, set, *place, excerpt);
+        let remarks = excerpts::judge(tx, zone.id, &sets, Extent::All(cx), excerpt, compare).await?;
+        if remarks.len() < sets.len() {
+            gap.get_or_insert(TOO_LONG);
+        }
+        let judged = sets.iter().zip(remarks);
+        Ok(judged.flat_map(|((set, _), remarks)| remarks.unwrap_or_else(|| vec![set.unchecked()])).collect())
     }
-    Ok(listed(zone, found, gap.or_else(|| is_late.then_some("it took too long"))))
 }
 
 /// The first warnings, the one that says what is missing, and then the first notes.

@@ -1,10 +1,15 @@
 //! `/v2/zones/{zone_id}/plans`: the change set that merges a snippet, replaces a value, copies the zone or undoes a change.
 
+use std::sync::Arc;
+
 use actix_web::HttpResponse;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::zonefile::Report;
+use ordain_domain::ids::ProjectId;
 use ordain_domain::zone::Zone;
-use ordain_domain::zone::file_plan::edits::snippet::{Correction, Input, Role};
+use ordain_domain::zone::check::Warning;
+use ordain_domain::zone::check::changes::{self, Reach};
+use ordain_domain::zone::file_plan::edits::snippet::{self, Correction, Input, Role};
 use ordain_domain::zone::file_plan::{Current, Limits, edits};
 use ordain_domain::zone::mention::Mention;
 use ordain_domain::zone::ownership::Editor;
@@ -15,6 +20,7 @@ use super::rows::{CorrectionBody, RowsView};
 use super::undo::UndoEdit;
 use super::view::View;
 use super::{blocking, load};
+use crate::actors::central::api::warnings::CheckedChange;
 use crate::actors::central::api::zones::GetZone;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
@@ -24,7 +30,7 @@ use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
 use crate::http::v2::activity::ChangeView;
 use crate::http::v2::imports::zone_name;
-use crate::http::v2::{HandlerResult, method_not_allowed};
+use crate::http::v2::{HandlerResult, method_not_allowed, warnings};
 use crate::transport::Fault;
 
 pub(super) fn routes(routes: &mut Routes) {
@@ -104,10 +110,63 @@ struct EditView<'a> {
 
 /// A request with everything that its plan needs besides the zone.
 enum Edit {
-    Merge { text: String, columns: Vec<Role>, corrections: Vec<Correction>, options: edits::MergeOptions },
+    Merge(Merge),
     Replace(Mention, Mention),
     Copy { target: Box<Current>, exists: bool },
     Undo(Box<edits::Undo>),
+}
+
+struct Merge {
+    text: String,
+    columns: Vec<Role>,
+    corrections: Vec<Correction>,
+    options: edits::MergeOptions,
+}
+
+impl Merge {
+    fn input(&self) -> Input<'_> {
+        Input { text: &self.text, columns: &self.columns, corrections: &self.corrections }
+    }
+}
+
+impl Edit {
+    /// Loads as much of the zone as the plan reads.
+    async fn load_zone(self: &Arc<Self>, ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {
+        let (edit, apex) = (Arc::clone(self), zone.name.clone());
+        let names = blocking(move || match &*edit {
+            Self::Merge(merge) => Some(snippet::names(merge.input(), &apex)),
+            Self::Undo(undo) => Some(undo.names(&apex)),
+            Self::Replace(..) | Self::Copy { .. } => None,
+        });
+        match names.await? {
+            Some(names) => load::at_names(ctx, zone, &names).await,
+            None => load::without_children(ctx, zone).await,
+        }
+    }
+
+    /// The remarks about the records that depend on a merge, which central finds by its index.
+    async fn check_dependents(
+        self: &Arc<Self>,
+        ctx: &Ctx,
+        current: &Arc<Current>,
+        project: Option<ProjectId>,
+    ) -> Result<Vec<Warning>, ApiError> {
+        let (edit, loaded) = (Arc::clone(self), Arc::clone(current));
+        let changes = blocking(move || {
+            let Self::Merge(merge) = &*edit else { return None };
+            let plan = edits::merge(&loaded, project.as_ref(), merge.input(), merge.options).ok()?;
+            let edits = Vec::from_iter(
+                plan.changes().map(|(before, after)| changes::Edit::new(before, after.parse())),
+            );
+            let change =
+                |(before, after): (&[String], _)| CheckedChange { before: Some(before.to_vec()), after };
+            (!Reach::of(&loaded.zone.name, &edits).is_empty()).then(|| plan.changes().map(change).collect())
+        });
+        Ok(match changes.await? {
+            Some(changes) => warnings::of_merge(ctx, &current.zone, changes).await,
+            None => Vec::new(),
+        })
+    }
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
@@ -115,18 +174,19 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
         .map_err(|error| ApiError::bad_request(format!("invalid edit: {error}")))?;
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     let permit = ctx.large_body_permit().await?;
-    let edit = request.load(&ctx, &zone).await?;
-    let current = load::without_children(&ctx, zone).await?;
-    let project = Editor::of(&ctx.cx.caller, &current.zone).project().cloned();
+    let edit = Arc::new(request.load(&ctx, &zone).await?);
+    let project = Editor::of(&ctx.cx.caller, &zone).project().cloned();
+    let current = Arc::new(edit.load_zone(&ctx, zone).await?);
+    let of_dependents = edit.check_dependents(&ctx, &current, project.clone()).await?;
     let settings = &ctx.api.settings;
     let limits = Limits { items: settings.max_changeset_items, body: settings.max_changeset_body };
     let body = blocking(move || {
         let _permit = permit;
         let mut pasted = None;
-        let (zone, plan) = match &edit {
-            Edit::Merge { text, columns, corrections, options } => {
-                let input = Input { text, columns, corrections };
-                let plan = edits::merge(&current, project.as_ref(), input, *options);
+        let (zone, plan) = match &*edit {
+            Edit::Merge(merge) => {
+                let input = merge.input();
+                let plan = edits::merge(&current, project.as_ref(), input, merge.options);
                 pasted = Some(RowsView::of(input, &current.zone.name, &plan));
                 (&current.zone, plan)
             }
@@ -143,7 +203,10 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
             report.errors.add(error.line, &error.message);
         }
         let mut plan = plan.ok();
-        if let (Edit::Copy { exists: true, .. }, Some(plan)) = (&edit, &mut plan)
+        if let Some(plan) = &mut plan {
+            plan.add_remarks(of_dependents);
+        }
+        if let (Edit::Copy { exists: true, .. }, Some(plan)) = (&*edit, &mut plan)
             && plan.total() > 0
         {
             let owner = zone.project_id.as_ref().map(|id| format!(" in project {id}")).unwrap_or_default();
@@ -157,10 +220,10 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> HandlerResult {
         };
         let has_alias =
             plan.iter().flat_map(|plan| &plan.differences).any(|one| one.kind == RecordType::ALIAS);
-        if has_alias && matches!(edit, Edit::Copy { .. }) {
+        if has_alias && matches!(*edit, Edit::Copy { .. }) {
             view.plan.apply_as_file();
         }
-        match &edit {
+        match &*edit {
             Edit::Copy { exists: false, .. } => view.plan.zone_id = None,
             Edit::Undo(undo) => view.undoes = Some(ChangeView::of(&undo.change)),
             _ => {}
@@ -177,7 +240,7 @@ impl Request {
             (Some(MergeEdit { snippet, replace, keep_mx, columns, corrections }), None, None, None) => {
                 let corrections = corrections.into_iter().map(Correction::from).collect();
                 let options = edits::MergeOptions { replace, keep_mx };
-                Ok(Edit::Merge { text: snippet, columns, corrections, options })
+                Ok(Edit::Merge(Merge { text: snippet, columns, corrections, options }))
             }
             (None, Some(ReplaceEdit { old, new }), None, None) => {
                 let read =

@@ -2,6 +2,8 @@
 //!
 //! The pages are not one snapshot. A plan therefore names the version of each recordset that it changes.
 
+use std::collections::HashSet;
+
 use ordain_domain::dns::name::Name;
 use ordain_domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, ZoneFilter, ZoneSortKey,
@@ -19,6 +21,9 @@ use crate::actors::central::api::zones::FindZones;
 use crate::http::context::Ctx;
 use crate::http::error::ApiError;
 use crate::transport::Fault;
+
+/// A call for one name costs about as much as this many rows of a page.
+const ROWS_PER_CALL: u64 = 50;
 
 /// The caller's only zone of this name.
 pub(super) async fn by_name(ctx: &Ctx, name: &Name) -> Result<Option<Zone>, ApiError> {
@@ -49,23 +54,40 @@ pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> 
 
 /// Like [`current`], for an edit, which does not look at child zones.
 pub(super) async fn without_children(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {
+    matching(ctx, zone, vec![None]).await
+}
+
+/// Like [`without_children`], for an edit that reads only the recordsets at `names`. There may be others too.
+pub(super) async fn at_names(ctx: &Ctx, zone: Zone, names: &HashSet<Name>) -> Result<Current, ApiError> {
+    if zone.recordset_count <= names.len() as u64 * ROWS_PER_CALL {
+        return without_children(ctx, zone).await;
+    }
+    matching(ctx, zone, names.iter().map(|name| Some(name.key().replace('*', "\\*"))).collect()).await
+}
+
+/// `patterns` are filters on the name that do not overlap.
+async fn matching(ctx: &Ctx, zone: Zone, patterns: Vec<Option<String>>) -> Result<Current, ApiError> {
     if zone.kind != ZoneKind::Primary {
         return Err(ApiError::bad_request(format!("{} is not a primary zone", zone.name)));
     }
     if zone.progress.is_deleting() {
         return Err(ApiError::bad_request(format!("{} is being deleted", zone.name)));
     }
-    let mut sets: Vec<Recordset> = Vec::new();
-    loop {
-        let page = page(ctx, RecordsetSortKey::CreatedAt, sets.last().map(|set| set.id.uuid()));
-        let filter = RecordsetFilter::default();
-        let find = FindRecordsets { zone_id: Some(zone.id), filter, page, count: false };
-        let found = ctx.central_with_new_deadline(FindBoundedPage { find, exact_first: false }).await?;
-        if !add_page(ctx, &mut sets, found.page.items) && !found.is_cut {
-            break;
+    let mut all = Vec::new();
+    for name in patterns {
+        let mut sets: Vec<Recordset> = Vec::new();
+        loop {
+            let page = page(ctx, RecordsetSortKey::CreatedAt, sets.last().map(|set| set.id.uuid()));
+            let filter = RecordsetFilter { name: name.clone(), ..RecordsetFilter::default() };
+            let find = FindRecordsets { zone_id: Some(zone.id), filter, page, count: false };
+            let found = ctx.central_with_new_deadline(FindBoundedPage { find, exact_first: false }).await?;
+            if !add_page(ctx, &mut sets, found.page.items) && !found.is_cut {
+                break;
+            }
         }
+        all.append(&mut sets);
     }
-    Ok(Current { zone, sets, children: Vec::new() })
+    Ok(Current { zone, sets: all, children: Vec::new() })
 }
 
 async fn zones(ctx: &Ctx, pattern: &str) -> Result<Vec<Zone>, ApiError> {

@@ -59,6 +59,16 @@ impl Changed {
         }
     }
 
+    /// A recordset that a plan would write.
+    pub(crate) const fn planned(
+        name: Name,
+        kind: RecordType,
+        records: Vec<String>,
+        description: Option<String>,
+    ) -> Self {
+        Self { name, kind, ttl: None, records, description }
+    }
+
     pub fn parse(&self) -> Set {
         Set {
             ttl: self.ttl,

@@ -3,28 +3,24 @@
 //! Invariant: a remark is about what the change has done. A mistake that was there before is left to the check of the
 //! whole zone.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
-use super::changes::{ADDRESS_SOURCES, Changed, Edit, Reach};
+use super::changes::ADDRESS_SOURCES;
 use super::dependency::{Dependency, dependencies};
 use super::mail::is_spf_policy;
 use super::spf_lookups::check_includes;
 use super::targets::{Lack, Zone, may_be_absent};
-use super::{Code, Excerpt, Set, Site, Stored, Warning, named_host, spf, warning};
+use super::{Code, Excerpt, Set, Site, Warning, named_host, spf, warning};
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
 use crate::dns::record_type::RecordType;
-use crate::zone::alias;
 use crate::zone::lookup::Located;
 use crate::zone::mention::{Mention, Role, mentions};
-use crate::zone::recordset::Recordset;
 
 /// The dependencies of one recordset that are compared.
 const MAX_COMPARED: usize = 128;
 /// The hosts of the SPF term `mx` that a receiver looks up (RFC 7208, section 4.6.4).
 const MAX_MAIL_SERVERS: usize = 10;
-/// After this many lookups of names, no further recordset is compared for a merge.
-const MAX_MERGE_LOOKUPS: usize = 50_000;
 
 /// Where a recordset stands in relation to a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,48 +36,9 @@ pub fn check(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<War
     compare(site, set, place, excerpt, false)
 }
 
-/// The remarks about the dependent records of a zone for a merge, which has not been applied to `stored`.
-pub(crate) fn of_merge(apex: &Name, stored: &[Recordset], edits: &[Edit]) -> Vec<Warning> {
-    let reach = Reach::of(apex, edits);
-    if reach.is_empty() {
-        return Vec::new();
-    }
-    let site = Site::new(apex.clone(), None);
-    let mut excerpt = Excerpt::default();
-    edits.iter().for_each(|edit| excerpt.change(edit));
-    let changed: HashSet<_> = edits.iter().map(|edit| (&edit.after.name, edit.after.kind)).collect();
-    let mut sets: Vec<_> = edits.iter().map(|edit| (edit.after.clone(), Place::Changed)).collect();
-    let mut by_name: HashMap<&Name, Vec<&Recordset>> = HashMap::new();
-    for set in stored.iter().filter(|set| !set.records.is_empty() && !alias::is_derived(set)) {
-        by_name.entry(&set.name).or_default().push(set);
-        let parsed = Changed::of(set, false).parse();
-        if !changed.contains(&(&set.name, set.kind)) && reach.concerns(&parsed) {
-            sets.push((parsed, Place::SameZone));
-        }
-    }
-    let mut found = Vec::new();
-    let mut lookups = 0;
-    for (set, place) in &sets {
-        lookups += excerpt.take_lookups();
-        if lookups > MAX_MERGE_LOOKUPS {
-            found.push(Warning::incomplete(apex, "too many records depend on the change"));
-            break;
-        }
-        loop {
-            let remarks = compare(&site, set, *place, &excerpt, true);
-            let names = excerpt.take_missing();
-            if names.is_empty() {
-                found.extend(remarks);
-                break;
-            }
-            let at_names = names.iter().filter_map(|name| by_name.get(name)).flatten();
-            let loaded = at_names
-                .map(|set| Stored { name: set.name.clone(), kind: set.kind, records: set.records.clone() })
-                .collect();
-            excerpt.add(names, loaded, Vec::new());
-        }
-    }
-    found
+/// Like [`check`], for a merge. Its records come from a provider, so a new address is another host's.
+pub fn check_merged(site: &Site, set: &Set, place: Place, excerpt: &Excerpt) -> Vec<Warning> {
+    compare(site, set, place, excerpt, true)
 }
 
 fn compare(site: &Site, set: &Set, place: Place, excerpt: &Excerpt, is_merge: bool) -> Vec<Warning> {

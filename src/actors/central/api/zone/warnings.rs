@@ -17,6 +17,7 @@ rpcs! { @visibility pub(crate), Central;
     "get_zone_warnings" GetZoneWarnings => Vec<String>,  repeatable;
     "check_zone"        CheckZone       => Open<CheckedPage>, repeatable;
     "check_write"       CheckWrite      => Open<Vec<Warning>>, repeatable;
+    "check_merge"       CheckMerge      => Open<Vec<Warning>>, repeatable;
     "find_zone_dependents" FindZoneDependents => Open<ZoneDependents>, repeatable;
 }
 
@@ -70,6 +71,13 @@ pub(crate) struct CheckWrite {
     pub(crate) changes: Vec<CheckedChange>,
     /// The generation whose journal entries have the earlier records. `None` if those are still stored.
     pub(crate) written_in: Option<Generation>,
+}
+
+/// Returns the warnings, and then the notes, about the records of a zone that depend on a planned merge.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckMerge {
+    pub(crate) zone_id: ZoneId,
+    pub(crate) changes: Vec<CheckedChange>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,8 +16,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{
-    Content, Current, Difference, Plan, comparable, data_of, error, have_same_data, policies, protection,
-    snippet,
+    Content, Current, Plan, comparable, data_of, error, have_same_data, policies, protection, snippet,
 };
 use crate::dns::name::Name;
 use crate::dns::rdata::RData;
@@ -28,9 +27,7 @@ use crate::dns::zonefile::{Finding, ZoneRecord, read_stored, to_text};
 use crate::ids::ProjectId;
 use crate::zone::alias;
 use crate::zone::check::changes::Edit;
-use crate::zone::check::{
-    Remark, Set, dependents, is_dkim_key, losses, named_host, spf, text_of, version_tag,
-};
+use crate::zone::check::{Remark, is_dkim_key, losses, named_host, spf, text_of, version_tag};
 use crate::zone::mention::distinct;
 use crate::zone::ownership::Operation;
 use crate::zone::recordset::Recordset;
@@ -43,7 +40,8 @@ pub struct MergeOptions {
     pub keep_mx: bool,
 }
 
-/// Merges the snippet `text`.
+/// Merges the snippet `text`. `current` needs only the recordsets at its [names](snippet::names). The remarks about
+/// the records that depend on the changes are left to the caller.
 pub fn merge<'a, 't>(
     current: &'a Current,
     project: Option<&ProjectId>,
@@ -107,20 +105,9 @@ pub fn merge<'a, 't>(
     for (remark, message) in remarks {
         plan.remark(remark, message);
     }
-    let edits = Vec::from_iter(plan.differences.iter().map(edit_of));
-    let of_dependents = dependents::of_merge(&current.zone.name, &current.sets, &edits);
-    for found in losses::of(&edits).into_iter().chain(of_dependents) {
-        let list = if found.is_note() { &mut plan.notes } else { &mut plan.warnings };
-        list.add(None, found.to_string());
-    }
+    let edits = Vec::from_iter(plan.changes().map(|(before, after)| Edit::new(before, after.parse())));
+    plan.add_remarks(losses::of(&edits));
     if errors.is_empty() { Ok(plan.sorted()) } else { Err(errors) }
-}
-
-fn edit_of(Difference { name, kind, old, new }: &Difference<'_>) -> Edit {
-    let before = old.map(|old| old.records.as_slice()).unwrap_or_default();
-    let after = new.as_ref().map(|new| new.records.as_slice()).unwrap_or_default();
-    let description = old.and_then(|old| old.description.clone());
-    Edit::new(before, Set { description, ..Set::read(name.clone(), *kind, after) })
 }
 
 /// Whether a name was probably given relative to a domain above the zone, as `send.lab` is for `lab.example.org`.

@@ -26,7 +26,8 @@ use crate::dns::record_type::RecordType;
 use crate::dns::ttl::Ttl;
 use crate::dns::zonefile::{Finding, read_stored, to_text};
 use crate::ids::ProjectId;
-use crate::zone::check::Remark;
+use crate::zone::check::changes::Changed;
+use crate::zone::check::{Remark, Warning};
 use crate::zone::mention::{self, Match, Mention, distinct};
 use crate::zone::ownership::{Editor, Operation, Refusal, Verdict};
 use crate::zone::recordset::Recordset;
@@ -72,6 +73,24 @@ impl Content {
 }
 
 impl<'a> Plan<'a> {
+    /// Each recordset that would change, after its present records.
+    pub fn changes(&self) -> impl Iterator<Item = (&'a [String], Changed)> {
+        self.differences.iter().map(|Difference { name, kind, old, new }| {
+            let records = new.as_ref().map(|new| new.records.clone()).unwrap_or_default();
+            let description = old.and_then(|old| old.description.clone());
+            let before = old.map(|old| old.records.as_slice()).unwrap_or_default();
+            (before, Changed::planned(name.clone(), *kind, records, description))
+        })
+    }
+
+    /// Adds warnings and notes of the zone checker.
+    pub fn add_remarks(&mut self, remarks: impl IntoIterator<Item = Warning>) {
+        for remark in remarks {
+            let list = if remark.is_note() { &mut self.notes } else { &mut self.warnings };
+            list.add(None, remark.to_string());
+        }
+    }
+
     fn put(&mut self, name: &Name, kind: RecordType, old: Option<&'a Recordset>, new: Option<Content>) {
         let difference = Difference { name: name.clone(), kind, old, new };
         *self.counts.entry(difference.step()).or_default() += 1;

@@ -126,6 +126,13 @@ impl<'a, T: AsRef<str> + ?Sized> From<&'a T> for Input<'a> {
     }
 }
 
+/// The names whose recordsets a merge reads: those of the records, and the targets that may be relative.
+pub fn names(input: Input<'_>, zone: &Name) -> HashSet<Name> {
+    let records = Reading::of(input, zone).map(|reading| reading.records).unwrap_or_default();
+    let target = |record: &Completed| named_host(record.relative.as_ref()?);
+    records.into_iter().flat_map(|(_, record)| [target(&record), Some(record.name)]).flatten().collect()
+}
+
 /// Reads a snippet for a zone that has records at the names `owners`.
 pub(super) fn read(
     input: Input<'_>,

@@ -3,6 +3,9 @@
 use super::*;
 use crate::time::Timestamp;
 use crate::zone::Zone;
+use crate::zone::check::changes::{Edit, Reach};
+use crate::zone::check::dependents::{Place, check_merged};
+use crate::zone::check::{Excerpt, Site, Stored};
 use crate::zone::edit::tests::zone;
 
 /// A zone from records of the form `label TYPE data`, separated by ` | `.
@@ -232,21 +235,39 @@ fn merge_warns_of_what_is_lost() {
         (r#"@ MX 1 a.example. | @ TXT "v=spf1 mx:c.example""#, "@ MX 1 b", Some("note: no longer reaches a.example.")),
     ];
     for (before, snippet, warning) in cases {
-        assert_remark(
-            &merge(&holding(before), None, snippet, MergeOptions::default()).unwrap(),
-            warning,
-            snippet,
-        );
+        let current = holding(before);
+        let plan = merge(&current, None, snippet, MergeOptions::default()).unwrap();
+        assert_remark(&with_dependents(&current, plan), warning, snippet);
     }
 }
 
-#[test]
-fn merge_compares_a_bounded_number_of_dependent_records() {
-    let policies = (0..10_000).map(|number| format!(r#"h{number} TXT "v=spf1 a:web.example.org""#));
-    let mut current = holding("web A 192.0.2.1");
-    current.sets.extend(policies.flat_map(|policy| holding(&policy).sets));
-    let warned = merge(&current, None, "web A 192.0.2.2", MergeOptions::default()).unwrap().warnings.total();
-    assert!((100..10_000).contains(&warned), "{warned}");
+/// Adds the remarks about the zone's other records, as the API does with central's search.
+fn with_dependents<'a>(current: &Current, mut plan: Plan<'a>) -> Plan<'a> {
+    let edits = Vec::from_iter(plan.changes().map(|(before, after)| Edit::new(before, after.parse())));
+    let (site, reach) = (Site::new(current.zone.name.clone(), None), Reach::of(&current.zone.name, &edits));
+    let mut excerpt = Excerpt::default();
+    edits.iter().for_each(|edit| excerpt.change(edit));
+    let kept = current.sets.iter().filter(|set| plan.differences.iter().all(|one| one.old != Some(*set)));
+    let kept = kept.map(|set| (Changed::of(set, false).parse(), Place::SameZone));
+    let changed = edits.iter().map(|edit| (edit.after.clone(), Place::Changed));
+    for (set, place) in Vec::from_iter(changed.chain(kept).filter(|(set, _)| reach.concerns(set))) {
+        loop {
+            let remarks = check_merged(&site, &set, place, &excerpt);
+            let names = excerpt.take_missing();
+            if names.is_empty() {
+                break plan.add_remarks(remarks);
+            }
+            let at_names = current.sets.iter().filter(|set| names.contains(&set.name));
+            let stored = |set: &Recordset| Stored {
+                name: set.name.clone(),
+                kind: set.kind,
+                records: set.records.clone(),
+            };
+            let loaded = at_names.map(stored).collect();
+            excerpt.add(names, loaded, Vec::new());
+        }
+    }
+    plan
 }
 
 #[test]

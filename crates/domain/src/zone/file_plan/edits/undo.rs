@@ -6,6 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Content, Current, Plan, comparable, error, have_same_data, is_users};
+use crate::dns::name::Name;
 use crate::dns::record_type::RecordType;
 use crate::dns::zonefile::Finding;
 use crate::suggestion::suggest;
@@ -30,6 +31,11 @@ pub struct Undo {
 }
 
 impl Undo {
+    /// The names whose recordsets [`Self::plan`] reads.
+    pub fn names(&self, apex: &Name) -> HashSet<Name> {
+        self.change.sets.iter().map(|set| &set.name).chain([apex]).cloned().collect()
+    }
+
     pub fn plan<'a>(&self, current: &'a Current) -> Result<Plan<'a>, Finding> {
         let name_of = |author: &Author| author.user.clone().unwrap_or_else(|| "an unnamed user".to_owned());
         if let Some(author) = &self.undone_by {
