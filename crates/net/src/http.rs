@@ -27,7 +27,7 @@ use super::tls::{ClientTls, Pem};
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-const MAX_IDLE_PER_HOST: usize = 8;
+const MAX_IDLE_PER_HOST: usize = 16;
 
 /// An HTTP client. Cheap to clone. Connections run on the runtime of the task that opens them.
 #[derive(Debug, Clone)]

@@ -7,6 +7,7 @@
 pub(super) mod access;
 mod api;
 pub(super) mod edits;
+mod many;
 pub(super) mod names;
 pub(super) mod output;
 pub(super) mod quota;

@@ -14,9 +14,10 @@ use ordain_domain::zone::file_plan::edits::snippet::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::review::{Consent, Review, each};
-use crate::cli::client::api::reply::{Reply, Unread};
+use super::review::{Consent, Review};
+use crate::cli::client::api::reply::Reply;
 use crate::cli::client::api::resources::{Session, Zone};
+use crate::cli::client::many::each;
 use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Changing, Client, Connection, names};
 use crate::cli::database_name::print_as;
@@ -101,6 +102,12 @@ struct ChangedZone {
     zone_deleted: bool,
 }
 
+/// A record that has a value.
+#[derive(Clone, Deserialize)]
+struct Match {
+    zone_id: String,
+}
+
 struct Chosen {
     zones: Vec<Reply<Zone>>,
     /// The names of the zones that a pattern matches, but does not select.
@@ -110,34 +117,47 @@ struct Chosen {
 impl Find {
     pub(in crate::cli::client) fn run(self) -> anyhow::Result<()> {
         self.api.run(async |client| {
-            let search = async |zone: Option<String>| {
-                let filters = [("value", Some(self.value.as_str())), ("zone_id", zone.as_deref())];
-                client
-                    .read_beyond(client.listing::<Unread>("/record_matches", &filters, "matches"), usize::MAX)
-                    .await
-            };
             let mut found = if self.zones.is_empty() {
-                // The search of the project's recordsets misses what other projects own in a shared zone.
-                let mut shared = client.list::<Zone>("/zones", &[], "zones").await?;
-                shared.retain(|zone| zone.json.get("shared") == Some(&Value::Bool(true)));
-                let ids: BTreeSet<String> = shared.iter().map(|zone| zone.id.clone()).collect();
-                let mut found = search(None).await?;
-                found.retain(|one| !ids.contains(&*text(&one.json, "zone_id")));
-                found.extend(each("Searching", ids.into_iter().map(Some).collect(), search).await?.concat());
-                found
+                search_all(client, &self.value, &client.list::<Zone>("/zones", &[], "zones").await?).await?
             } else {
-                let ids = chosen(client, &self.zones, |_, _| true)
+                search_each(client, &self.value, chosen(client, &self.zones, |_, _| true).await?.zones.iter())
                     .await?
-                    .zones
-                    .iter()
-                    .map(|zone| Some(zone.id.clone()))
-                    .collect();
-                each("Searching", ids, search).await?.concat()
             };
             found.sort_by_cached_key(|one| MATCH_COLUMNS.map(|(_, field)| text(&one.json, field)));
             client.print(&found, || table(&MATCH_COLUMNS, &found))
         })
     }
+}
+
+async fn search(client: &Client, value: &str, zone: Option<&str>) -> anyhow::Result<Vec<Reply<Match>>> {
+    let filters = [("value", Some(value)), ("zone_id", zone)];
+    client.read_beyond(client.listing("/record_matches", &filters, "matches"), usize::MAX).await
+}
+
+async fn search_each(
+    client: &Client,
+    value: &str,
+    zones: impl Iterator<Item = &Reply<Zone>>,
+) -> anyhow::Result<Vec<Reply<Match>>> {
+    let found = each("Searching", zones.collect(), async |zone: &Reply<Zone>| {
+        search(client, value, Some(&zone.id)).await
+    });
+    Ok(found.await?.concat())
+}
+
+/// Searches the project's recordsets. That misses what other projects own in a shared zone, so those of `zones` are
+/// searched one by one.
+async fn search_all(
+    client: &Client,
+    value: &str,
+    zones: &[Reply<Zone>],
+) -> anyhow::Result<Vec<Reply<Match>>> {
+    let shared = zones.iter().filter(|zone| zone.json.get("shared") == Some(&Value::Bool(true)));
+    let ids: BTreeSet<&String> = shared.clone().map(|zone| &zone.id).collect();
+    let mut found = search(client, value, None).await?;
+    found.retain(|one| !ids.contains(&one.zone_id));
+    found.extend(search_each(client, value, shared).await?);
+    Ok(found)
 }
 
 impl Replace {
@@ -261,6 +281,7 @@ fn edit_all(
                 zone.project_id == session.project_id && (!is_reverse(&zone.name) || is_reverse(pattern))
             })
         };
+        let covers_all = zones == ["*"];
         let Chosen { zones, skipped } = chosen(client, zones, is_meant).await?;
         if prints_notes && !skipped.is_empty() {
             let names = Vec::from_iter(skipped).join(", ");
@@ -269,7 +290,18 @@ fn edit_all(
                 format_args!("shared and reverse zones are skipped unless you name them: {names}"),
             );
         }
-        Review { client, consent, wait, edit, new_zone: None }.run(&zones).await
+        let mut unaffected = BTreeSet::new();
+        // If the search fails, the plans say why.
+        if let Some(old) = edit.pointer("/replace/old").and_then(Value::as_str).filter(|_| covers_all)
+            && let Ok(found) = search_all(client, old, &zones).await
+        {
+            let matching = BTreeSet::from_iter(found.iter().map(|one| &one.zone_id));
+            // One zone is always planned, because only a plan checks the new value.
+            let others = zones.iter().skip(usize::from(matching.is_empty()));
+            unaffected
+                .extend(others.filter(|zone| !matching.contains(&zone.id)).map(|zone| zone.id.as_str()));
+        }
+        Review { client, consent, wait, edit, new_zone: None }.run_except(&zones, &unaffected).await
     })
 }
 

@@ -5,14 +5,13 @@
 //! - A zone changes in one change set or not at all. A failure of one zone does not stop the others.
 //! - Without a terminal nothing waits for input, and nothing changes without `--yes`.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
 use hyper::{Method, StatusCode};
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use ordain_domain::dns::zonefile::Finding;
 use ordain_domain::zone::edit_id::EditId;
 use serde::Serialize;
@@ -24,6 +23,7 @@ use super::{alike, history};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::Reply;
 use crate::cli::client::api::resources::{Applied, AppliedChange, HasPath as _, ServerFindings, Zone};
+use crate::cli::client::many::each;
 use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Client, is_confirmed, path};
 
@@ -31,7 +31,6 @@ use crate::cli::client::{Client, is_confirmed, path};
 const BUSY_DELAY: Duration = Duration::from_secs(1);
 
 const COLUMNS: [Column; 3] = [("ZONE", "zone"), ("STATUS", "status"), ("MESSAGE", "message")];
-const CONCURRENT_ZONES: usize = 4;
 /// How often a plan is asked for again while the server is busy.
 const MAX_RETRIES: usize = 3;
 
@@ -91,8 +90,20 @@ struct Outcome {
 
 impl Review<'_> {
     pub(in crate::cli::client) async fn run(&self, zones: &[Reply<Zone>]) -> anyhow::Result<()> {
+        self.run_except(zones, &BTreeSet::new()).await
+    }
+
+    /// The zones whose ids are in `unaffected` are reported as unchanged, without a plan.
+    pub(in crate::cli::client) async fn run_except(
+        &self,
+        zones: &[Reply<Zone>],
+        unaffected: &BTreeSet<&str>,
+    ) -> anyhow::Result<()> {
         let mut outcomes = each("Planning", zones.iter().collect(), async |zone: &Reply<Zone>| {
             let mut outcome = Outcome { zone: zone.name.clone(), ..Outcome::default() };
+            if unaffected.contains(zone.id.as_str()) {
+                return Ok(Outcome { zone_id: Some(zone.id.clone()), ..outcome });
+            }
             match self.plan(zone, &mut outcome).await {
                 Err(error) if concerns_all_zones(&error) => Err(error),
                 result => Ok(outcome.after(result)),
@@ -329,24 +340,6 @@ fn folded_remarks(outcomes: &[Outcome]) -> String {
 
 fn counted(amount: usize, noun: &str) -> String {
     format!("{amount} {noun}{}", if amount == 1 { "" } else { "s" })
-}
-
-/// Runs a step for each zone, a few at a time, with a progress bar on a terminal. The results keep their order.
-pub(in crate::cli::client) async fn each<T, R>(
-    title: &'static str,
-    items: Vec<T>,
-    step: impl AsyncFn(T) -> anyhow::Result<R>,
-) -> anyhow::Result<Vec<R>> {
-    let bar = ProgressBar::new(items.len() as u64)
-        .with_style(ProgressStyle::with_template("{msg} {wide_bar} {pos}/{len} zones, {eta} left")?)
-        .with_message(title)
-        .with_finish(ProgressFinish::AndClear);
-    stream::iter(items)
-        .map(|item| step(item))
-        .buffered(CONCURRENT_ZONES)
-        .inspect(|_| bar.inc(1))
-        .try_collect()
-        .await
 }
 
 fn count(outcomes: &[Outcome], status: Status) -> usize {

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use hyper::{Method, StatusCode};
@@ -18,6 +18,7 @@ use super::local::{LocalZone, Reading};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{ServerFindings, Zone};
+use crate::cli::client::many::each;
 use crate::cli::client::output::{table, text};
 use crate::cli::client::{Client, path};
 
@@ -128,31 +129,39 @@ pub(in crate::cli::client) async fn export_all(client: &Client, folder: &Path) -
     // name, and keeps it from one export to the next.
     let zones = client.list::<Zone>("/zones", &[], "zones").await?;
     std::fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
-    let (mut results, mut taken) = (Vec::new(), HashSet::new());
-    let mut failed = 0;
-    for zone in &zones {
-        let name = &zone.name;
-        let mut file = None;
-        let (status, message) = if zone.kind != ZoneKind::Primary {
-            ("SKIPPED", String::from("not a primary zone"))
+    let mut taken = HashSet::new();
+    let targets = zones.iter().map(|zone| {
+        let target = if zone.kind != ZoneKind::Primary {
+            Err("not a primary zone")
         } else if zone.action == Action::Delete {
-            ("SKIPPED", String::from("being deleted"))
+            Err("being deleted")
         } else {
-            let mut stem = name.to_ascii_lowercase();
+            let mut stem = zone.name.to_ascii_lowercase();
             if !taken.insert(safe_name(&stem)) {
                 stem += &format!("{}.", zone.id);
             }
-            let target = folder.join(format!("{}zone", safe_name(&stem)));
-            file = Some(target.to_string_lossy().into_owned());
-            match download(client, zone).await.and_then(|content| replace(&target, &content)) {
-                Ok(()) => ("COMPLETE", String::new()),
-                Err(error) => ("ERROR", crate::cli::format_error_chain(&error)),
-            }
+            Ok(folder.join(format!("{}zone", safe_name(&stem))))
         };
-        failed += usize::from(status == "ERROR");
-        results.push(json!({"zone": name, "file": file, "status": status, "message": message}));
-    }
-    results.sort_by_key(|result| text(result, "zone"));
+        (zone, target)
+    });
+    let mut results = each(
+        "Exporting",
+        targets.collect(),
+        async |(zone, target): (&Reply<Zone>, Result<PathBuf, &str>)| {
+            let (status, message) = match &target {
+                Err(reason) => ("SKIPPED", (*reason).to_owned()),
+                Ok(file) => match save(client, zone, file.clone()).await {
+                    Ok(()) => ("COMPLETE", String::new()),
+                    Err(error) => ("ERROR", crate::cli::format_error_chain(&error)),
+                },
+            };
+            let file = target.ok().map(|file| file.to_string_lossy().into_owned());
+            Ok(json!({"zone": zone.name, "file": file, "status": status, "message": message}))
+        },
+    )
+    .await?;
+    let failed = results.iter().filter(|result| text(result, "status") == "ERROR").count();
+    results.sort_by_cached_key(|result| text(result, "zone"));
     let columns = [("ZONE", "zone"), ("FILE", "file"), ("STATUS", "status"), ("MESSAGE", "message")];
     client.print(&results, || table(&columns, &results))?;
     ensure!(failed == 0, "{failed} of {} exports failed", zones.len());
@@ -164,9 +173,15 @@ fn safe_name(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '-', "_")
 }
 
+async fn save(client: &Client, zone: &Zone, file: PathBuf) -> anyhow::Result<()> {
+    let content = download(client, zone).await?;
+    // The other zones go on while this one waits for the disk.
+    tokio::task::spawn_blocking(move || replace(&file, &content)).await?
+}
+
 fn replace(file: &Path, content: &[u8]) -> anyhow::Result<()> {
     // A hidden name, which `DIR/*` does not match.
-    let partial = file.with_file_name(format!(".ordain-export-{}", std::process::id()));
+    let partial = file.with_file_name(format!(".ordain-export-{}", uuid::Uuid::new_v4()));
     let write = || {
         let mut out = std::fs::File::create_new(&partial)?;
         if let Ok(old) = std::fs::metadata(file) {

@@ -1,12 +1,15 @@
 //! `ordain zone import`.
 //!
-//! Invariant: a failure of one zone does not stop the others.
+//! Invariants:
+//! - A failure of one zone does not stop the others.
+//! - Zones are imported together, except that a zone and one above it keep the order in which they are given.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::ensure;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use indicatif::ProgressBar;
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::zonefile::import::Rules;
 use ordain_domain::dnssec::Denial;
@@ -16,10 +19,15 @@ use super::files;
 use super::local::{LocalZone, Reading, Remarks};
 use super::shared_warnings::SharedWarnings;
 use super::source::{Source, SourceOptions};
+use crate::cli::client::many::{each_counted, progress};
 use crate::cli::client::output::table;
 use crate::cli::client::zones::keys::{self, ForeignKeys};
 use crate::cli::client::{Changing, Client, names};
 use crate::cli::format_error_chain;
+
+const MAX_BATCH_ZONES: usize = 256;
+/// Of the files that are in memory together. A larger file is imported alone.
+const MAX_BATCH_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Import {
@@ -85,16 +93,54 @@ struct Run<'a> {
     wait: bool,
 }
 
+/// Zones that have been read, and whose imports do not depend on each other.
+#[derive(Default)]
+struct Batch<'a> {
+    zones: Vec<anyhow::Result<LocalZone<'a>>>,
+    names: Vec<Name>,
+    bytes: usize,
+}
+
+impl Batch<'_> {
+    fn takes(&self, name: Option<&Name>, size: usize) -> bool {
+        let is_related =
+            |name: &Name| self.names.iter().any(|other| other.is_within(name) || name.is_within(other));
+        self.zones.len() < MAX_BATCH_ZONES
+            && self.bytes + size <= MAX_BATCH_BYTES
+            && !name.is_some_and(is_related)
+    }
+}
+
+struct Imported {
+    status: String,
+    message: String,
+    remarks: Remarks,
+    /// Null if the file was not sent.
+    task: Value,
+}
+
 impl Run<'_> {
     async fn import_all(&self) -> anyhow::Result<()> {
         let subjects = self.source.subjects(&self.request.files, &self.request.reading);
-        let (mut results, mut shared, mut failed) = (Vec::new(), SharedWarnings::default(), 0);
+        let bar = progress("Importing", if self.source.is_files() { subjects.len() } else { 0 })?;
+        let (mut batch, mut imported) = (Batch::default(), Vec::new());
         for (index, subject) in subjects.iter().enumerate() {
             self.source.show_progress(self.client, index, &subjects);
-            let (mut remarks, mut task) = (Remarks::default(), Value::Null);
-            let outcome = self.import(subject, &mut remarks, &mut task).await;
-            let (status, message) =
-                outcome.unwrap_or_else(|error| (String::from("ERROR"), format_error_chain(&error)));
+            let local =
+                self.source.read(self.client, subject, self.name.clone(), &self.request.reading).await;
+            let local = local.map(LocalZone::with_soa);
+            let (name, size) = local.as_ref().map_or((None, 0), |local| (local.zone(), local.size()));
+            if !batch.takes(name.as_ref(), size) {
+                imported.extend(self.import_batch(std::mem::take(&mut batch), &bar).await?);
+            }
+            batch.names.extend(name);
+            batch.bytes += size;
+            batch.zones.push(local);
+        }
+        imported.extend(self.import_batch(batch, &bar).await?);
+        drop(bar);
+        let (mut results, mut shared, mut failed) = (Vec::new(), SharedWarnings::default(), 0);
+        for (subject, Imported { status, message, remarks, task }) in subjects.iter().zip(imported) {
             failed += usize::from(status != "COMPLETE");
             // The warnings of a file that was not sent have been printed.
             if !self.client.json && !task.is_null() {
@@ -106,34 +152,45 @@ impl Run<'_> {
             }));
         }
         shared.print();
-        let heading = if matches!(self.source, Source::Files) { "FILE" } else { "ZONE" };
+        let heading = if self.source.is_files() { "FILE" } else { "ZONE" };
         let columns = [(heading, "file"), ("STATUS", "status"), ("MESSAGE", "message")];
         self.client.print(&results, || table(&columns, &results))?;
         ensure!(failed == 0, "{failed} of {} imports failed", subjects.len());
         Ok(())
     }
 
+    async fn import_batch(&self, batch: Batch<'_>, bar: &ProgressBar) -> anyhow::Result<Vec<Imported>> {
+        each_counted(bar, batch.zones, async |local: anyhow::Result<LocalZone<'_>>| {
+            let (mut remarks, mut task) = (Remarks::default(), Value::Null);
+            let outcome = async { self.import(local?, bar, &mut remarks, &mut task).await }.await;
+            let (status, message) =
+                outcome.unwrap_or_else(|error| (String::from("ERROR"), format_error_chain(&error)));
+            Ok(Imported { status, message, remarks, task })
+        })
+        .await
+    }
+
     /// Returns the status and the message. Fills `remarks` and `task_json` also if a later step fails.
     async fn import(
         &self,
-        subject: &Path,
+        local: LocalZone<'_>,
+        bar: &ProgressBar,
         remarks: &mut Remarks,
         task_json: &mut Value,
     ) -> anyhow::Result<(String, String)> {
         let (client, reading) = (self.client, &self.request.reading);
-        let local = self.source.read(client, subject, self.name.clone(), reading).await?.with_soa();
         let owner = self.owner_of(&local)?;
         let client = owner.as_ref().unwrap_or(client);
         let (dnssec, mut rules) = (self.signing_of(&local)?, Rules::default());
         rules.is_signed = !dnssec.is_empty();
-        local.admit(rules.clone(), &mut remarks.warnings)?;
+        bar.suspend(|| local.admit(rules.clone(), &mut remarks.warnings))?;
         let name = local.name.as_ref().map(Name::as_str);
         let task = files::import(client, &local, name, &dnssec, self.request.force).await?;
         task_json.clone_from(&task.json);
         *remarks = local.remarks_in(task.findings(), rules);
         remarks.warnings.extend(files::hidden_in_parent(client, &task, reading).await);
-        if !client.json {
-            local.print(&Remarks { errors: remarks.errors.clone(), warnings: Vec::new() });
+        if !client.json && !remarks.errors.is_empty() {
+            bar.suspend(|| local.print(&Remarks { errors: remarks.errors.clone(), warnings: Vec::new() }));
         }
         if self.wait {
             files::until_imported(client, &task).await?;

@@ -256,6 +256,11 @@ impl<'a> LocalZone<'a> {
         self.apex().map(|apex| apex.name().clone())
     }
 
+    /// In bytes, with the included files.
+    pub(super) fn size(&self) -> usize {
+        self.joined.as_ref().map_or(self.bytes.len(), |joined| joined.text().len())
+    }
+
     /// The project that the file names, if it is from a name server's local copy.
     pub(super) fn project(&self) -> Option<&str> {
         let text = self.joined.as_ref().ok()?.text();

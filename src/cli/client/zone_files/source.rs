@@ -60,6 +60,10 @@ impl Source {
         zones
     }
 
+    pub(super) const fn is_files(&self) -> bool {
+        matches!(self, Self::Files)
+    }
+
     /// Announces the subject with this index, if it is one of several transfers.
     pub(in crate::cli::client) fn show_progress(&self, client: &Client, index: usize, subjects: &[PathBuf]) {
         if let (Self::Server(..), Some(zone)) = (self, subjects.get(index))

@@ -65,6 +65,39 @@ async fn import_takes_the_project_from_a_file_only_when_an_admin_asks() {
 }
 
 #[tokio::test]
+async fn many_files_are_imported_and_exported_as_if_one_after_the_other() {
+    let shell = Shell::configured("central.quotas.zones = 50");
+    let others = (0..40).map(|number| format!("z{number:02}.example"));
+    // A child follows its parent, and the last file repeats a zone.
+    let zones = Vec::from_iter(["a.test", "sub.a.test"].map(String::from).into_iter().chain(others));
+    let files = Vec::from_iter(zones.iter().chain(zones.last()).enumerate().map(|(number, zone)| {
+        let text = format!(
+            "$ORIGIN {zone}.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n@ A 192.0.2.{number}\n"
+        );
+        let file = format!("{number}.zone");
+        std::fs::write(shell.folder.path().join(&file), text).unwrap();
+        file
+    }));
+    let output = shell.run(1, &format!("zone import {} --wait", files.join(" ")));
+    let rows =
+        output.lines().filter_map(|line| line.split_whitespace().collect::<Vec<_>>().first_chunk().copied());
+    let rows = Vec::from_iter(rows.filter(|[file, _]| file.ends_with(".zone")));
+    let status = |number: usize| if number < zones.len() { "COMPLETE" } else { "ERROR" };
+    let expected = files.iter().enumerate().map(|(number, file)| [file.as_str(), status(number)]);
+    assert_eq!(rows, Vec::from_iter(expected), "{output}");
+
+    let replaced = shell.run(0, "record replace 192.0.2.41 198.51.100.7 --yes --wait");
+    assert!(replaced.contains("41 zones are UNCHANGED"), "{replaced}");
+    assert_eq!(shell.served("z39.example.", RecordType::A).await, "198.51.100.7");
+    shell.run(0, "zone export --all exported");
+    for (number, zone) in zones.iter().enumerate().take(41) {
+        let text =
+            std::fs::read_to_string(shell.folder.path().join(format!("exported/{zone}.zone"))).unwrap();
+        assert!(text.contains(&format!("192.0.2.{number}\n")), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn address_is_replaced_everywhere_after_one_review_and_undone_in_one_zone() {
     const REPLACE: &str = "record replace 192.0.2.1 198.51.100.7";
     let shell = Shell::with_zones(&["a.example", "b.example", "c.test"]);

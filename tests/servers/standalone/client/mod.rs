@@ -29,12 +29,16 @@ struct Shell {
 }
 
 impl Shell {
-    /// Pages have two items, so that most lists take several.
     fn new() -> Self {
+        Self::configured("")
+    }
+
+    /// Pages have two items, so that most lists take several.
+    fn configured(more_settings: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let settings = "auth.strategy = \"token\"\napi.max_limit_v2 = 2\napi.default_limit_v2 = 2\n\
                         dnssec.margin = \"0s\"\nworker.xfr.allow_masters = [\"127.0.0.1\"]\n";
-        let server = Server::serve_natively(folder.path(), settings);
+        let server = Server::serve_natively(folder.path(), &format!("{settings}{more_settings}\n"));
         let config = folder.path().join("ordain.toml");
         let token =
             run(&["token", "create", "ci", "--project", "p1", "--config", config.to_str().unwrap()]).unwrap();
