@@ -63,7 +63,7 @@ pub(crate) use amqp::Amqp;
 #[cfg(feature = "testing")]
 pub use chaos::{Chaos, ChaosPlan};
 pub use context::Cx;
-pub(crate) use context::{OnceKey, TraceParent};
+pub(crate) use context::TraceParent;
 #[cfg(test)]
 pub(crate) use direct::Direct;
 pub(crate) use executor::{Executor, NoSystem};
@@ -79,7 +79,7 @@ pub(crate) use inbox::{Drained, Inbox};
 pub(crate) use layers::admit::QueueLimits;
 pub(crate) use layers::lanes::leave as leave_lane;
 pub(crate) use layers::retry::RetryPolicy;
-pub(crate) use message::{Handle, LaneKey, Older};
+pub(crate) use message::{Handle, LaneKey};
 pub use message::{Message, Service};
 pub(crate) use mixed::Mixed;
 pub(crate) use open::Open;

@@ -13,7 +13,9 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
 
-use crate::transport::{Cx, Fault, Handle, Message, Older, OnceKey, Service, codec};
+use crate::transport::context::OnceKey;
+use crate::transport::message::Older;
+use crate::transport::{Cx, Fault, Handle, Message, Service, codec};
 
 /// The marker type of the probe service.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 //! Each row is `"wire_name" Struct => Reply`, followed by any of these options:
 //! - `repeatable`, `once`, `together`: set the constants of the same name in [`Message`].
 //! - `key = field` or `key_with = function`: the lane key.
-//! - `schema = N`, and `older = Type` for a [`super::Older`] that converts earlier versions.
+//! - `schema = N`, and `older = Type` for a [`super::message::Older`] that converts earlier versions.
 //!
 //! The macro generates the [`Message`] impls, a `Handlers` trait that requires a handler for every row,
 //! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`]. A table that other crates
