@@ -1,8 +1,8 @@
-"""Measures the CPU time of an answer over UDP beside Knot and NSD, at a fixed rate and at saturation.
+"""Measures the CPU time of an answer over UDP beside Knot and NSD, at a fixed rate, under dnsperf and at saturation.
 
 The servers take short turns on one core, and the client runs on another. The time is user and system time of all of a
 server's threads. A figure is the median of its turns, and a ratio is the median of the ratios within each round.
-A wrong or a lost response ends the run.
+A wrong or a lost response ends the run. The last table has the time of a transfer of each large zone.
 """
 
 import argparse
@@ -13,21 +13,26 @@ import signal
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
-from . import client
-from .cases import CASES, Case
+from . import client, dnsperf, transfer
+from .cases import CASES, Case, Zones
 from .servers import Server, Site
 
 # At a fixed rate, Ordain's CPU time over Knot's is at most this.
 CPU_TARGET = 0.9
 SOA_CPU_TARGET = 1.25
+DNSPERF_TARGET = 1.0
+# The same for the time of a transfer.
+TRANSFER_TARGET = 0.5
 # At saturation, Ordain's answers for each CPU second over those of the better of Knot and NSD are at least this.
 SATURATION_TARGET = 1.1
 # A turn gets a note if it reaches less than this share of its rate, or of its core's time.
 FULL_SHARE = 0.9
+DNSPERF_RATE = 30_000
 
 
 @dataclass(frozen=True)
@@ -42,31 +47,63 @@ class Turn:
         return self.running / self.answers_per_second * 1e6
 
 
-def take_turn(server: Server, case: Case, messages: list[bytes], size: int, rate: int | None, seconds: float) -> Turn:
+@dataclass(frozen=True)
+class Load:
+    title: str
+    # None stands for saturation.
+    rate: int | None
+    # Makes the function that offers a case's queries to a server for one turn, and returns the number of responses.
+    prepare: Callable[[Case], Callable[[Server], int]]
+    # Replaces the targets of the benchmark's own client.
+    target: float | None = None
+
+
+def own_client(rate: int | None, options: argparse.Namespace) -> Load:
+    def prepare(case: Case) -> Callable[[Server], int]:
+        queries = case.queries(options.names)
+        messages = queries if rate else client.bursts(queries)
+
+        def offer(server: Server) -> int:
+            load = client.offer(server.port, messages, len(queries[0]), rate, options.seconds)
+            wrong = [header.hex(" ", 2) for header in load.headers if not case.accepts(header)]
+            if wrong or load.answered != load.sent:
+                lost = load.sent - load.answered
+                raise SystemExit(f"{server.name}, {case}: lost {lost} of {load.sent}; wrong flags and counts: {wrong}")
+            return load.answered
+
+        return offer
+
+    title = f"µs of CPU for each answer at {rate}/s" if rate else "Answers for each CPU second (µs each) at saturation"
+    return Load(title, rate, prepare)
+
+
+def usual_tool(file: Path, options: argparse.Namespace) -> Load:
+    def prepare(case: Case) -> Callable[[Server], int]:
+        file.write_text(case.lines(options.names))
+        # Its start and its end take a part of a short turn.
+        return lambda server: dnsperf.offer(server.port, case, str(file), DNSPERF_RATE, 3 * options.seconds)
+
+    return Load(f"µs of CPU for each answer under dnsperf at {DNSPERF_RATE}/s", DNSPERF_RATE, prepare, DNSPERF_TARGET)
+
+
+def take_turn(server: Server, offer: Callable[[Server], int]) -> Turn:
     before = server.times()
     begun = time.perf_counter()
-    load = client.offer(server.port, messages, size, rate, seconds)
+    answered = offer(server)
     took = time.perf_counter() - begun
     after = server.times()
-    wrong = [header.hex(" ", 2) for header in load.headers if not case.accepts(header)]
-    if wrong or load.answered != load.sent:
-        lost = load.sent - load.answered
-        raise SystemExit(f"{server.name}, {case}: lost {lost} of {load.sent}; wrong flags and counts: {wrong}")
     running, waiting = (sum(new[at] - before.get(thread, (0, 0))[at] for thread, new in after.items()) for at in (0, 1))
-    return Turn(load.answered / took, running / 1e9 / took, waiting / 1e9 / took)
+    return Turn(answered / took, running / 1e9 / took, waiting / 1e9 / took)
 
 
-def measure(
-    servers: list[Server], case: Case, queries: list[bytes], rate: int | None, options: argparse.Namespace
-) -> list[list[Turn]]:
+def measure(servers: list[Server], offer: Callable[[Server], int], rounds: int) -> list[list[Turn]]:
     """The turns of each server."""
-    messages = queries if rate else client.bursts(queries)
     turns: list[list[Turn]] = [[] for _ in servers]
     # The first round only warms up. Each round starts with another server, so that no server always follows the same.
-    for number in range(options.rounds + 1):
+    for number in range(rounds + 1):
         for step in range(len(servers)):
             at = (number + step) % len(servers)
-            turns[at].append(take_turn(servers[at], case, messages, len(queries[0]), rate, options.seconds))
+            turns[at].append(take_turn(servers[at], offer))
     return [own[1:] for own in turns]
 
 
@@ -82,13 +119,14 @@ def limit(turns: list[Turn], rate: int | None) -> str | None:
     return f"{running:.0%} busy, {'the client was the limit' if is_idle else 'other processes took the core'}"
 
 
-def row(name: str, servers: list[Server], turns: list[list[Turn]], rate: int | None) -> list[str]:
+def row(name: str, servers: list[Server], turns: list[list[Turn]], load: Load) -> list[str]:
+    rate = load.rate
     *ordains, knot, nsd = turns
     micros = [median(turn.micros for turn in own) for own in turns]
     if rate:
         figures = [f"{each:.2f}" for each in micros]
         ratios = [median(ours.micros / theirs.micros for ours, theirs in zip(own, knot)) for own in ordains]
-        target = SOA_CPU_TARGET if CASES[name].question == "soa" else CPU_TARGET
+        target = load.target or (SOA_CPU_TARGET if CASES[name].question == "soa" else CPU_TARGET)
         verdict = f"≤ {target}: {'met' if ratios[0] <= target else 'missed'}"
     else:
         figures = [f"{1e6 / each:.0f} ({each:.2f})" for each in micros]
@@ -99,16 +137,26 @@ def row(name: str, servers: list[Server], turns: list[list[Turn]], rate: int | N
     return [name, *figures, *(f"{ratio:.2f}" for ratio in ratios), verdict, "; ".join(notes)]
 
 
-def print_table(
-    servers: list[Server], queries: dict[str, list[bytes]], rate: int | None, options: argparse.Namespace
-) -> None:
-    title = f"µs of CPU for each answer at {rate}/s" if rate else "Answers for each CPU second (µs each) at saturation"
-    ratios = [f"{server.name} / {'Knot' if rate else 'best'}" for server in servers[:-2]]
-    head = [title, *(server.name for server in servers), *ratios, "Target", "Notes"]
+def print_table(servers: list[Server], names: list[str], load: Load, rounds: int) -> None:
+    ratios = [f"{server.name} / {'Knot' if load.rate else 'best'}" for server in servers[:-2]]
+    head = [load.title, *(server.name for server in servers), *ratios, "Target", "Notes"]
     print(f"\n| {' | '.join(head)} |\n|{'---|' * len(head)}")
-    for name, own in queries.items():
-        turns = measure(servers, CASES[name], own, rate, options)
-        print(f"| {' | '.join(row(name, servers, turns, rate))} |")
+    for name in names:
+        turns = measure(servers, load.prepare(CASES[name]), rounds)
+        print(f"| {' | '.join(row(name, servers, turns, load))} |")
+
+
+def print_transfers(servers: list[Server], all_zones: list[Zones], rounds: int) -> None:
+    names = [server.name for server in servers]
+    head = ["ms for an AXFR", *names, f"{names[0]} / Knot", "Target"]
+    print(f"\n| {' | '.join(head)} |\n|{'---|' * len(head)}")
+    for origin in (zones.origin(0) for zones in all_zones if zones.count == 1):
+        records = len(servers[-1].dig("+time=60", origin, "AXFR"))
+        times = [[transfer.seconds(server, origin, records) for server in servers] for _ in range(rounds)]
+        figures = [f"{median(own) * 1000:.1f}" for own in zip(*times)]
+        ratio = median(turn[0] / turn[-2] for turn in times)
+        verdict = f"≤ {TRANSFER_TARGET}: {'met' if ratio <= TRANSFER_TARGET else 'missed'}"
+        print(f"| {origin} of {records} records | {' | '.join(figures)} | {ratio:.2f} | {verdict} |")
 
 
 def parse_options() -> argparse.Namespace:
@@ -117,7 +165,7 @@ def parse_options() -> argparse.Namespace:
         "patterns", nargs="*", metavar="CASE", help=f"a pattern such as 'small-*' for: {', '.join(CASES)}"
     )
     parser.add_argument("--beside", action="append", default=[], metavar="BINARY", help="a further Ordain; repeatable")
-    parser.add_argument("--only", choices=["fixed", "saturation"], help="measure one of the two loads")
+    parser.add_argument("--only", choices=["fixed", "dnsperf", "saturation", "transfer"], help="print one table")
     parser.add_argument("--rate", type=int, default=20_000, help="queries a second of the fixed load (%(default)s)")
     parser.add_argument("--names", type=int, default=100_000, help="names of a large zone (%(default)s)")
     parser.add_argument("--rounds", type=int, default=7, help="turns of each server in each case (%(default)s)")
@@ -149,11 +197,16 @@ def main() -> None:
         servers += site.start_peers(servers[0], [origin for zones in all_zones for origin in zones.origins()])
         for server in servers:
             server.pin(site.core)
-        queries = {name: CASES[name].queries(options.names) for name in names}
-        if options.only != "saturation":
-            print_table(servers, queries, options.rate, options)
-        if options.only != "fixed":
-            print_table(servers, queries, None, options)
+        loads = {
+            "fixed": own_client(options.rate, options),
+            "dnsperf": usual_tool(Path(folder, "queries"), options),
+            "saturation": own_client(None, options),
+        }
+        for kind, load in loads.items():
+            if options.only in (None, kind):
+                print_table(servers, names, load, options.rounds)
+        if options.only in (None, "transfer"):
+            print_transfers(servers, all_zones, options.rounds)
 
 
 main()

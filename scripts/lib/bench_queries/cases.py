@@ -3,12 +3,14 @@
 Invariant: all queries of a case have the same length, which the client needs to send them in bursts.
 """
 
+import math
 import random
 import struct
 from dataclasses import dataclass
 
 SMALL_ZONES = 300
-SMALL_NAMES = 10
+# The sizes of the small zones lie between these, evenly on a logarithmic scale.
+FEWEST_NAMES, MOST_NAMES = 5, 500
 # The client repeats these. They are a multiple of its burst, and too many for the CPU's nearer caches.
 QUERIES = 1 << 17
 
@@ -20,7 +22,7 @@ OPT = {False: struct.pack("!BHHIH", 0, 41, 1232, 0, 0), True: struct.pack("!BHHI
 
 @dataclass(frozen=True)
 class Zones:
-    """Zones of the same size and kind."""
+    """One large zone, or many small ones, of the same kind."""
 
     label: str
     count: int
@@ -33,14 +35,16 @@ class Zones:
     def origins(self) -> list[str]:
         return [self.origin(number) for number in range(self.count)]
 
-    def names(self, large: int) -> int:
-        return large if self.count == 1 else SMALL_NAMES
+    def names(self, number: int, large: int) -> int:
+        share = number / max(1, self.count - 1)
+        return large if self.count == 1 else round(FEWEST_NAMES * math.pow(MOST_NAMES / FEWEST_NAMES, share))
 
-    def file(self, origin: str, large: int) -> str:
+    def file(self, number: int, large: int) -> str:
+        origin = self.origin(number)
         head = (
             f"$ORIGIN {origin}\n$TTL 3600\n@ SOA ns1.example.org. admin 1 3600 600 86400 300\n@ NS ns1.example.org.\n"
         )
-        hosts = (f"host-{n:07} A 10.{n >> 16}.{n >> 8 & 255}.{n & 255}\n" for n in range(self.names(large)))
+        hosts = (f"host-{n:07} A 10.{n >> 16}.{n >> 8 & 255}.{n & 255}\n" for n in range(self.names(number, large)))
         return head + "".join(hosts)
 
 
@@ -54,14 +58,21 @@ class Case:
         rng = random.Random(0)
         return [self.query(rng, large) for _ in range(QUERIES)]
 
-    def query(self, rng: random.Random, large: int) -> bytes:
-        name = self.zones.origin(rng.randrange(self.zones.count))
-        host = f"host-{rng.randrange(self.zones.names(large)):07}"
-        if self.question == "address":
-            name = f"{host}.{name}"
-        elif self.question == "missing":
+    def lines(self, large: int) -> str:
+        """The questions as dnsperf reads them."""
+        rng = random.Random(0)
+        return "".join(f"{self.name(rng, large)} {'SOA' if self.question == 'soa' else 'A'}\n" for _ in range(QUERIES))
+
+    def name(self, rng: random.Random, large: int) -> str:
+        number = rng.randrange(self.zones.count)
+        origin, host = self.zones.origin(number), f"host-{rng.randrange(self.zones.names(number, large)):07}"
+        if self.question == "missing":
             # The names lie between those of the zone, so that they need all of its NSEC records.
-            name = f"{host}x{rng.getrandbits(16):04x}.{name}"
+            return f"{host}x{rng.getrandbits(16):04x}.{origin}"
+        return f"{host}.{origin}" if self.question == "address" else origin
+
+    def query(self, rng: random.Random, large: int) -> bytes:
+        name = self.name(rng, large)
         header = struct.pack("!6H", rng.getrandbits(16), 0, 1, 0, 0, 1)
         labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
         kind = SOA if self.question == "soa" else A

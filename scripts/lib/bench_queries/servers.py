@@ -39,9 +39,13 @@ database:
 log:
   - target: stderr
     any: warning
+acl:
+  - id: loopback
+    address: 127.0.0.1
+    action: transfer
 zone:
 """
-KNOT_ZONE = '  - domain: {origin}\n    file: "{file}"\n'
+KNOT_ZONE = '  - domain: {origin}\n    file: "{file}"\n    acl: loopback\n'
 
 NSD_CONFIG = """\
 server:
@@ -60,7 +64,7 @@ server:
 remote-control:
     control-enable: no
 """
-NSD_ZONE = 'zone:\n    name: {origin}\n    zonefile: "{file}"\n'
+NSD_ZONE = 'zone:\n    name: {origin}\n    zonefile: "{file}"\n    provide-xfr: 127.0.0.1 NOKEY\n'
 
 PEERS = {"Knot": (["knotd"], KNOT_CONFIG, KNOT_ZONE), "NSD": (["nsd", "-d"], NSD_CONFIG, NSD_ZONE)}
 
@@ -169,8 +173,8 @@ class Site:
         server.wait_until("the API", is_ready)
         call("PATCH", "/v2/quotas/noauth-project", json.dumps({"zones": -1, "zone_recordsets": -1, "zone_records": -1}))
         for zones in all_zones:
-            for origin in zones.origins():
-                call("POST", "/v2/zones/tasks/imports", zones.file(origin, large), "text/dns")
+            for number in range(zones.count):
+                call("POST", "/v2/zones/tasks/imports", zones.file(number, large), "text/dns")
             server.wait_for_records(zones.origins(), "SOA")
             if zones.denial:
                 for zone in call("GET", f"/v2/zones?name={zones.label}*&limit={zones.count}")["zones"]:
