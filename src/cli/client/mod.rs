@@ -171,8 +171,17 @@ impl Client {
         path: &str,
         body: Option<Value>,
     ) -> anyhow::Result<Reply<T>> {
+        let is_write = api::refusal::is_write(&method, path, body.as_ref());
         let request = body.iter().try_fold(Request::new(method, in_v2(path)), Request::json)?;
-        self.explain(self.api.call(&request).await)
+        self.send(&request, is_write).await
+    }
+
+    async fn send<T: DeserializeOwned>(&self, request: &Request, is_write: bool) -> anyhow::Result<T> {
+        let result = self.api.call(request).await;
+        if is_write && result.as_ref().is_err_and(api::refusal::leaves_outcome_open) {
+            return self.explain(result).context("the change may have been made");
+        }
+        self.explain(result)
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Reply<T>> {
@@ -198,7 +207,8 @@ impl Client {
         path: &str,
         file: Vec<u8>,
     ) -> anyhow::Result<Reply<T>> {
-        self.explain(self.api.call(&Request::new(Method::POST, in_v2(path)).zone_file(file)).await)
+        let request = Request::new(Method::POST, in_v2(path)).zone_file(file);
+        self.send(&request, api::refusal::is_write(&Method::POST, path, None)).await
     }
 
     /// Reads all pages of a list. `key` names its items.

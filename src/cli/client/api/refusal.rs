@@ -5,7 +5,9 @@
 use std::fmt;
 use std::ops::Deref;
 
+use hyper::Method;
 use ordain_client::{ApiError, Error, StatusCode};
+use serde_json::Value;
 
 use super::address::no_answer;
 use crate::cli::client::output::printable;
@@ -28,6 +30,22 @@ pub(in crate::cli::client) fn explain(error: Error, is_url_given: bool) -> anyho
         Error::Unexpected { .. } => UnexpectedReply(printable(&error.to_string())).into(),
         _ => anyhow::Error::msg(printable(&error.to_string())),
     }
+}
+
+/// False for a read, a plan and a dry run.
+pub(in crate::cli::client) fn is_write(method: &Method, path: &str, body: Option<&Value>) -> bool {
+    let is_plan =
+        path.split('?').next().is_some_and(|path| path.ends_with("/plans") || path.ends_with("/plan"));
+    let is_dry_run = body.and_then(|body| body.get("dry_run")) == Some(&Value::Bool(true));
+    !(method.is_safe() || is_plan || is_dry_run)
+}
+
+/// True if a write that got this error may have been carried out.
+pub(in crate::cli::client) fn leaves_outcome_open(error: &Error) -> bool {
+    // This is how hyper words a failure before it has sent anything.
+    let was_not_sent =
+        matches!(error, Error::NoAnswer { cause, .. } if cause.to_string().contains("(Connect)"));
+    error.may_have_happened() && !was_not_sent
 }
 
 /// True if a change set failed only because its recordsets are not as they were read.
@@ -60,3 +78,25 @@ impl fmt::Display for Refusal {
 }
 
 impl std::error::Error for Refusal {}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn plans_and_dry_runs_are_no_writes() {
+        for (method, path, body, expected) in [
+            (Method::GET, "/zones", None, false),
+            (Method::POST, "/zones/z1/plans", Some(json!({"undo": {}})), false),
+            (Method::POST, "/zones/tasks/plan?name=example.org.", None, false),
+            (Method::POST, "/zones/z1/changesets", Some(json!({"dry_run": true})), false),
+            (Method::POST, "/zones/z1/changesets", Some(json!({"dry_run": false})), true),
+            (Method::POST, "/zones/tasks/imports?name=a/plan", None, true),
+            (Method::DELETE, "/zones/z1", None, true),
+        ] {
+            assert_eq!(is_write(&method, path, body.as_ref()), expected, "{method} {path}");
+        }
+    }
+}

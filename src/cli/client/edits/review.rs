@@ -23,7 +23,7 @@ use super::{alike, history};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::Reply;
 use crate::cli::client::api::resources::{Applied, AppliedChange, HasPath as _, ServerFindings, Zone};
-use crate::cli::client::many::each;
+use crate::cli::client::many::{Interrupt, each};
 use crate::cli::client::output::{Column, printable, table, text};
 use crate::cli::client::{Client, is_confirmed, path};
 
@@ -116,10 +116,10 @@ impl Review<'_> {
             }
         }
         self.show_and_ask(&outcomes)?;
-        let id = self.new_id();
+        let (id, interrupt) = (self.new_id(), Interrupt::listen(count(&outcomes, Status::Planned))?);
         if !self.consent.dry_run {
             outcomes = each("Applying", outcomes, async |mut outcome: Outcome| {
-                let result = self.apply(&mut outcome, id).await;
+                let result = self.apply(&mut outcome, id, &interrupt).await;
                 Ok(outcome.after(result))
             })
             .await?;
@@ -130,7 +130,8 @@ impl Review<'_> {
                 let Some(id) = outcome.zone_id.as_ref().filter(|_| is_changed) else {
                     return Ok(outcome);
                 };
-                let result = self.client.until_served(&path("/zones", id), Some(&outcome.written)).await;
+                let zone = path("/zones", id);
+                let result = interrupt.ends(self.client.until_served(&zone, Some(&outcome.written))).await;
                 Ok(outcome.after(result.context("applied, but not served yet")))
             })
             .await?;
@@ -227,10 +228,11 @@ impl Review<'_> {
         Ok(())
     }
 
-    async fn apply(&self, outcome: &mut Outcome, id: EditId) -> anyhow::Result<()> {
+    async fn apply(&self, outcome: &mut Outcome, id: EditId, interrupt: &Interrupt) -> anyhow::Result<()> {
         if outcome.status != Status::Planned {
             return Ok(());
         }
+        interrupt.check()?;
         if outcome.zone_id.is_some() {
             outcome.status = Status::Applied;
             return self.send(outcome, false, Some(id)).await;

@@ -26,6 +26,7 @@ use super::together::{DryRun, Together};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::resources::{Applied, AppliedChange};
 use crate::cli::client::edits::plan::Plan;
+use crate::cli::client::many::Interrupt;
 use crate::cli::client::output::{items, printable, table, text};
 use crate::cli::client::{Changing, Client, names, path, print_note};
 
@@ -291,7 +292,7 @@ impl<'a> Run<'a> {
         self.show_further(local, hidden);
         self.ensure_no_warnings("the zone was created")?;
         if self.wait {
-            files::until_imported(self.client, &task).await?;
+            files::until_imported(self.client, &task, &Interrupt::default()).await?;
         }
         Ok(if self.client.json { task.message().to_owned() } else { files::imported(&task) })
     }

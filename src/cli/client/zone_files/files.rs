@@ -18,7 +18,7 @@ use super::local::{LocalZone, Reading};
 use crate::cli::client::api::refusal::Refusal;
 use crate::cli::client::api::reply::{Reply, nullable};
 use crate::cli::client::api::resources::{ServerFindings, Zone};
-use crate::cli::client::many::each;
+use crate::cli::client::many::{Interrupt, each};
 use crate::cli::client::output::{table, text};
 use crate::cli::client::{Client, path};
 
@@ -90,7 +90,10 @@ pub(in crate::cli::client) async fn import(
         let text = decode(local.content()).map_err(|finding| anyhow::anyhow!(finding.message))?;
         client.call(Method::POST, &url, Some(json!({"zonefile": text, "dnssec": dnssec}))).await?
     };
-    client.poll(&path(IMPORTS, &task.id)).await?.context("the import was cancelled")
+    let ended = client.poll(&path(IMPORTS, &task.id)).await;
+    ended
+        .context("the import was accepted, and may still create the zone")?
+        .context("the import was cancelled")
 }
 
 /// The warnings about the parent zone's records that the zone of a finished import hides.
@@ -103,13 +106,17 @@ pub(super) async fn hidden_in_parent(client: &Client, task: &Task, reading: &Rea
 }
 
 /// Waits until the zone of a finished import is served, if it has made one.
-pub(in crate::cli::client) async fn until_imported(client: &Client, task: &Task) -> anyhow::Result<()> {
+pub(in crate::cli::client) async fn until_imported(
+    client: &Client,
+    task: &Task,
+    interrupt: &Interrupt,
+) -> anyhow::Result<()> {
     if !task.is_complete() {
         return Ok(());
     }
     let id = task.zone_id.as_deref().context("the import is complete, but its zone_id is null")?;
-    client
-        .until_served(&path("/zones", id), None)
+    interrupt
+        .ends(client.until_served(&path("/zones", id), None))
         .await
         .context("the zone was created, but is not served in full")
 }

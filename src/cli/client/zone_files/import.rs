@@ -19,7 +19,7 @@ use super::files;
 use super::local::{LocalZone, Reading, Remarks};
 use super::shared_warnings::SharedWarnings;
 use super::source::{Source, SourceOptions};
-use crate::cli::client::many::{each_counted, progress};
+use crate::cli::client::many::{Interrupt, each_counted, progress};
 use crate::cli::client::output::table;
 use crate::cli::client::zones::keys::{self, ForeignKeys};
 use crate::cli::client::{Changing, Client, names};
@@ -79,7 +79,11 @@ impl Import {
         );
         dnssec.extend(request.denial.clone().map(|denial| (String::from("denial"), denial.into())));
         let source = request.source.open()?;
-        api.run(async |client| Run { client, request, source, name, dnssec, wait }.import_all().await)
+        api.run(async |client| {
+            let subjects = source.subjects(&request.files, &request.reading);
+            let interrupt = Interrupt::listen(subjects.len())?;
+            Run { client, request, source, name, dnssec, wait, interrupt }.import_all(&subjects).await
+        })
     }
 }
 
@@ -91,6 +95,7 @@ struct Run<'a> {
     /// The signing options that are the same for all zones.
     dnssec: Map<String, Value>,
     wait: bool,
+    interrupt: Interrupt,
 }
 
 /// Zones that have been read, and whose imports do not depend on each other.
@@ -120,15 +125,13 @@ struct Imported {
 }
 
 impl Run<'_> {
-    async fn import_all(&self) -> anyhow::Result<()> {
-        let subjects = self.source.subjects(&self.request.files, &self.request.reading);
+    async fn import_all(&self, subjects: &[PathBuf]) -> anyhow::Result<()> {
         let bar = progress("Importing", if self.source.is_files() { subjects.len() } else { 0 })?;
         let (mut batch, mut imported) = (Batch::default(), Vec::new());
         for (index, subject) in subjects.iter().enumerate() {
-            self.source.show_progress(self.client, index, &subjects);
-            let local =
-                self.source.read(self.client, subject, self.name.clone(), &self.request.reading).await;
-            let local = local.map(LocalZone::with_soa);
+            self.source.show_progress(self.client, index, subjects);
+            let read = self.source.read(self.client, subject, self.name.clone(), &self.request.reading);
+            let local = self.interrupt.ends(read).await.map(LocalZone::with_soa);
             let (name, size) = local.as_ref().map_or((None, 0), |local| (local.zone(), local.size()));
             if !batch.takes(name.as_ref(), size) {
                 imported.extend(self.import_batch(std::mem::take(&mut batch), &bar).await?);
@@ -162,7 +165,11 @@ impl Run<'_> {
     async fn import_batch(&self, batch: Batch<'_>, bar: &ProgressBar) -> anyhow::Result<Vec<Imported>> {
         each_counted(bar, batch.zones, async |local: anyhow::Result<LocalZone<'_>>| {
             let (mut remarks, mut task) = (Remarks::default(), Value::Null);
-            let outcome = async { self.import(local?, bar, &mut remarks, &mut task).await }.await;
+            let outcome = async {
+                self.interrupt.check()?;
+                self.import(local?, bar, &mut remarks, &mut task).await
+            }
+            .await;
             let (status, message) =
                 outcome.unwrap_or_else(|error| (String::from("ERROR"), format_error_chain(&error)));
             Ok(Imported { status, message, remarks, task })
@@ -193,7 +200,7 @@ impl Run<'_> {
             bar.suspend(|| local.print(&Remarks { errors: remarks.errors.clone(), warnings: Vec::new() }));
         }
         if self.wait {
-            files::until_imported(client, &task).await?;
+            files::until_imported(client, &task, &self.interrupt).await?;
         }
         ensure!(
             !(reading.fails(remarks.warnings.len()) && task.is_complete()),

@@ -9,6 +9,7 @@ use serde_json::Map;
 
 use super::files;
 use super::local::{LocalZone, Reading};
+use crate::cli::client::many::Interrupt;
 use crate::cli::client::{Connection, Projects};
 
 const TIMEOUT_SECONDS: u32 = 300;
@@ -41,7 +42,7 @@ pub(in crate::cli) async fn import(
     for warning in warnings.listed {
         tracing::warn!(file = %file.display(), "{}", local.localized(&warning.to_string()));
     }
-    files::until_imported(&client, &task).await
+    files::until_imported(&client, &task, &Interrupt::default()).await
 }
 
 /// Replaces the advice that needs a running server, or an option that `dev` lacks.

@@ -1,16 +1,16 @@
 //! Finding, replacing, merging, cloning and undoing, and the changes of all zones.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use hickory_proto::rr::RecordType;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Shell;
 use crate::support::activity;
 use crate::support::client::{Client as _, Scope as _};
 use crate::support::dns::answer;
 use crate::support::server::{Server, run};
-use crate::support::wait::until;
+use crate::support::wait::{until, until_async};
 
 impl Shell {
     fn with_zones(names: &[&str]) -> Self {
@@ -95,6 +95,29 @@ async fn many_files_are_imported_and_exported_as_if_one_after_the_other() {
             std::fs::read_to_string(shell.folder.path().join(format!("exported/{zone}.zone"))).unwrap();
         assert!(text.contains(&format!("192.0.2.{number}\n")), "{text}");
     }
+}
+
+#[tokio::test]
+async fn interrupted_import_says_which_zones_exist() {
+    // The rate limit keeps the command from ending before the signal.
+    let shell = Shell::configured("central.quotas.zones = 200\napi.rate_limit = 20\napi.rate_burst = 20");
+    let zones = Vec::from_iter((0..200).map(|number| format!("z{number:03}.example")));
+    for zone in &zones {
+        let text =
+            format!("$ORIGIN {zone}.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n");
+        std::fs::write(shell.folder.path().join(zone), text).unwrap();
+    }
+    let mut command = shell.command(&format!("zone import {} --json", zones.join(" ")));
+    let import = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let first = async || answer(&shell.server.dns(), "z000.example.", RecordType::SOA, false).await;
+    until_async("the first zone", async || first().await.is_ok_and(|soa| !soa.is_empty())).await;
+    assert!(Command::new("kill").args(["-INT", &import.id().to_string()]).status().unwrap().success());
+    let output = import.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let rows: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
+    let (done, left): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row["status"] == "COMPLETE");
+    assert!(left.iter().all(|row| row["message"].as_str().unwrap().starts_with("not begun")), "{left:?}");
+    assert_eq!((shell.json("zone list").as_array().unwrap().len(), rows.len()), (done.len(), zones.len()));
 }
 
 #[tokio::test]

@@ -45,17 +45,22 @@ impl Shell {
         Self { server, token, folder }
     }
 
-    /// Runs a command, in which `~` is a space within an argument. Asserts its exit code, and returns stdout and stderr.
-    #[track_caller]
-    fn run(&self, code: i32, arguments: &str) -> String {
-        let output = Command::new(program())
+    /// `~` is a space within an argument.
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(program());
+        command
             .args(arguments.split(' ').map(|argument| argument.replace('~', " ")))
             .env_clear()
             .env("ORDAIN_URL", format!("http://{}/v2/", self.server.api()))
             .env("ORDAIN_TOKEN", &self.token)
-            .current_dir(self.folder.path())
-            .output()
-            .unwrap();
+            .current_dir(self.folder.path());
+        command
+    }
+
+    /// Runs a command, asserts its exit code, and returns stdout and stderr.
+    #[track_caller]
+    fn run(&self, code: i32, arguments: &str) -> String {
+        let output = self.command(arguments).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");
         assert!(!text.contains(self.token.trim()), "{text}");
@@ -218,7 +223,7 @@ fn failures_name_their_cause() {
     shell.expect(
         1,
         &format!("zone list --url http://{closed}"),
-        &format!("no answer from http://{closed}/v2"),
+        &format!("no answer from http://{closed}: "),
     );
     shell.expect(1, &format!("zone list --url {closed}"), "--url must start with http://");
     shell.run(0, "zone create example.org");

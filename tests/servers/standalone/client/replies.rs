@@ -280,6 +280,21 @@ fn busy_server_is_asked_for_a_plan_again_and_then_fails_the_zone() {
 }
 
 #[test]
+fn failure_says_whether_the_write_may_have_been_made() {
+    const IMPORT: &str = "POST /v2/zones/tasks/imports";
+    let away = || json!({"code": 503, "type": "instance_lost"});
+    for (routes, command, expected) in [
+        (vec![(CHANGESETS, away())], "record delete example.org www A", "the change may have been made: 503"),
+        (vec![(IMPORT, away())], "zone import file", "the change may have been made: 503"),
+        (vec![(IMPORT, json!({"id": "t1"}))], "zone import file", "the import was accepted"),
+        (vec![], "zone import file --url http://127.0.0.1:1", "ERROR   no answer"),
+    ] {
+        let text = MockApi::start(routes).run(1, command);
+        assert!(text.contains(expected), "{command}: {text}");
+    }
+}
+
+#[test]
 fn wait_on_a_busy_zone_ends_once_its_own_change_has_propagated() {
     const STATUS: &str = "GET /v2/zones/z1/nameservers/status";
     let mut pending = zone();
