@@ -146,11 +146,6 @@ pub(super) fn task_not_found(kind: TaskKind) -> Fault {
     }
 }
 
-pub(super) fn too_large_to_export(quotas: &Quotas) -> Fault {
-    let advice = quotas.advice(&[Resource::ApiExportSize]);
-    Fault::too_large("export_size", format!("The zone is too large to be exported. {advice}"))
-}
-
 pub(super) fn export_outdated() -> Fault {
     Fault::conflict("export_outdated", "The zone version being exported is no longer available")
 }

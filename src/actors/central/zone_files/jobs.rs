@@ -52,20 +52,23 @@ impl Handle<CreateExport> for CentralService {
         self.allow_zone(cx, Rule::GetZone, &zone)?;
         self.allow_zone(cx, Rule::CreateZoneExport, &zone)?;
         let task = Task { zone_id: Some(zone.id), ..self.new_task(cx, TaskKind::Export)? };
-        let accepted = self
-            .once::<CreateExport, _, _>(cx, |tx| {
-                Box::pin(async {
-                    let zone = zones::get_any(tx, m.zone_id).await?.ok_or_else(refusals::zone_not_found)?;
-                    if let Some(owner) = &zone.project_id {
-                        let quotas = quotas::effective(tx, owner, self.config.quota_rules()).await?;
-                        refusals::check_quotas(&quotas, &[(Resource::ApiExportSize, zone.recordset_count)])?;
-                    }
-                    Ok(self.accept(tx, cx, &task, "").await?)
-                })
+        self.once::<CreateExport, _, _>(cx, |tx| {
+            Box::pin(async {
+                let zone = zones::get_any(tx, m.zone_id).await?.ok_or_else(refusals::zone_not_found)?;
+                if let Some(owner) = &zone.project_id {
+                    let quotas = quotas::effective(tx, owner, self.config.quota_rules()).await?;
+                    refusals::check_quotas(&quotas, &[(Resource::ApiExportSize, zone.recordset_count)])?;
+                }
+                let accepted = self.accept(tx, cx, &task, "").await?;
+                // The file is written when it is read, so the job ends here. The reply says PENDING, as Designate's does.
+                let now = task.created_at;
+                if let Some(held) = tasks::hold(tx, task.id, now, now.plus(CLAIM_TTL)).await? {
+                    self.complete_export(tx, &held).await?;
+                }
+                Ok(accepted)
             })
-            .await?;
-        self.spawn_job(&accepted);
-        Ok(accepted)
+        })
+        .await
     }
 }
 
@@ -270,7 +273,10 @@ impl CentralService {
                     lost = self.renew_claim(&held) => Err(lost),
                 }
             }
-            Ok(None) => self.export(&held).await,
+            // An earlier release has stored this export as PENDING.
+            Ok(None) => {
+                self.store.transact(|tx| Box::pin(self.complete_export(tx, &held))).await.map_err(Fault::from)
+            }
             Err(fault) => Err(fault),
         };
         match done {
@@ -337,36 +343,14 @@ impl CentralService {
         Ok(())
     }
 
-    /// Completes an export job if the zone exists and is within the export quota.
-    async fn export(&self, held: &Held) -> Result<(), Fault> {
-        let cx = Cx::new(Identity::system(), CLAIM_TTL);
-        let id = held.task.id;
-        self.store
-            .transact(|tx| {
-                Box::pin(async {
-                    let zone = match held.task.zone_id {
-                        Some(zone) => zones::get_any(tx, zone).await?,
-                        None => None,
-                    };
-                    let zone = zone.ok_or_else(refusals::zone_not_found)?;
-                    let quotas = match &zone.project_id {
-                        Some(owner) => quotas::effective(tx, owner, self.config.quota_rules()).await?,
-                        None => self.config.quotas,
-                    };
-                    if !quotas.exceeded(&[(Resource::ApiExportSize, zone.recordset_count)]).is_empty() {
-                        return Err(refusals::too_large_to_export(&quotas).into());
-                    }
-                    let outcome = TaskOutcome {
-                        status: TaskStatus::Complete,
-                        message: None,
-                        zone_id: None,
-                        location: Some(format!("designate://v2/zones/tasks/exports/{id}/export")),
-                    };
-                    self.finish_job(tx, &cx, held, &outcome).await
-                })
-            })
-            .await?;
-        Ok(())
+    async fn complete_export(&self, tx: &mut dyn Tx, held: &Held) -> Result<(), CentralError> {
+        let outcome = TaskOutcome {
+            status: TaskStatus::Complete,
+            message: None,
+            zone_id: None,
+            location: Some(format!("designate://v2/zones/tasks/exports/{}/export", held.task.id)),
+        };
+        self.finish_job(tx, &Cx::new(Identity::system(), CLAIM_TTL), held, &outcome).await
     }
 }
 
