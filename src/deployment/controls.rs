@@ -37,6 +37,7 @@ const PUBLISH_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a restart waits for the name server's ports to be released.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
+const ZONES_PER_STATEMENT: usize = 500;
 
 /// Clones share their state, so the processes of a simulated cluster have the same controls.
 #[derive(Debug, Clone)]
@@ -116,10 +117,19 @@ impl Controls {
 
     /// Publishes what a seed has kept from a hold, which would otherwise wait for the next recovery.
     pub(crate) async fn publish_seed(&self, store: &Store) {
-        if self.await_served_within(store, Duration::ZERO).await.is_err() {
+        let made_due = store.transact(|tx| {
+            Box::pin(async move {
+                let mut count = 0;
+                for batch in zones::pending(tx).await?.chunks(ZONES_PER_STATEMENT) {
+                    count += zones::propagate_again(tx, batch).await?;
+                }
+                Ok::<_, StoreError>(count)
+            })
+        });
+        if made_due.await.is_ok_and(|count| count > 0) {
             drop(timeout(TASKS_TIMEOUT, self.tasks.run_once()).await);
-            self.await_served_briefly(store).await;
         }
+        self.await_served_briefly(store).await;
     }
 
     async fn await_served_within(&self, store: &Store, limit: Duration) -> Result<(), String> {
