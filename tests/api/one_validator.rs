@@ -127,8 +127,11 @@ fn same_writes_get_the_same_verdicts(seed: u64) {
             for zone in &zones[1..] {
                 // The differences that docs/reference/record-types.md lists.
                 let is_update = zone.path == Path::Update;
-                let path =
-                    if is_update && (kind == "ALIAS" || has("ALIAS")) { Path::Call } else { zone.path };
+                let switches = kind == "ALIAS" && has("A") || kind == "A" && has("ALIAS");
+                let differs = is_update && (kind == "ALIAS" || has("ALIAS"))
+                    || zone.path == Path::PowerDns && switches
+                    || zone.path != Path::Changeset && kind == "DS" && label == "kid.";
+                let path = if differs { Path::Call } else { zone.path };
                 let is_apex_ns = label.is_empty() && kind == "NS";
                 let may_be_ignored = is_update && (kind == "CNAME" || has("CNAME") || is_apex_ns);
                 let own = zone.write(path, label, kind, record).await;

@@ -318,7 +318,7 @@ fn confirmation_of_another_step_is_refused_even_if_forced() {
 }
 
 #[test]
-fn parent_from_the_powerdns_api_must_name_the_key_of_its_hosted_child() {
+fn parent_from_the_powerdns_api_gets_no_ds_record_that_would_break_its_hosted_child() {
     run(async {
         let world = World::start(with_fewer_ticks().with_settings(|all| all.api.powerdns = true)).await?;
         world.api().create_zone(CHILD).await?;
@@ -326,8 +326,9 @@ fn parent_from_the_powerdns_api_must_name_the_key_of_its_hosted_child() {
             |kind, data| json!({"name": CHILD, "type": kind, "ttl": 300, "records": [{"content": data}]});
         let sets = [set("NS", "ns.example.net."), set("DS", CHILD_DS)];
         let body = json!({"name": "example.org.", "kind": "Native", "rrsets": sets});
-        world.api().post(POWERDNS, &body).await.is(422).mentions("would fail validation");
-        world.api().post(&format!("{POWERDNS}?force=true"), &body).await.is(201);
+        let mut kinds = world.api().post(POWERDNS, &body).await.is(201).column("rrsets", "type");
+        kinds.sort();
+        assert_eq!(kinds, ["NS", "NS", "SOA"]);
         Ok(())
     });
 }
