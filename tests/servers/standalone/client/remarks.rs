@@ -15,7 +15,7 @@ const REVERSE: &str = "8.b.d.0.1.0.0.2.ip6.arpa.";
 const RECORDS: [[&str; 3]; 12] = [
     ["@", "A", "192.0.2.1"],
     ["@", "MX", "10 mail.example.org."],
-    ["@", "TXT", r#""v=spf1 ip4:192.0.2.25 include:spf.example.net -all""#],
+    ["@", "TXT", r#""v=spf1 a ip4:192.0.2.25 include:spf.example.net -all""#],
     ["_dmarc", "TXT", r#""v=DMARC1; p=quarantine""#],
     ["mail", "A", "192.0.2.25"],
     ["app", "A", "192.0.2.3"],
@@ -93,7 +93,7 @@ fn edit_gets_the_same_codes_by_every_route() {
         ("@", "TXT", &[r#""v=spf1 ip4:192.0.2.25 -all""#], "lost_spf_senders"),
         ("lab", "NS", &["ns.example.com."], "stale_ds"),
         ("app", "A", &["192.0.2.9"], "stale_hint"),
-        ("shop", "A", &["192.0.2.7", "192.0.2.8"], "moves_mail"),
+        ("@", "A", &["192.0.2.7", "192.0.2.8"], "moves_mail"),
         (&short, "PTR", &["a.example.org."], "unreachable_ptr"),
         // Correct edits, whose codes are those of notes.
         ("@", "MX", &["1 mx.example.net."], "replaced_mail_servers"),
@@ -103,6 +103,7 @@ fn edit_gets_the_same_codes_by_every_route() {
         ("_dmarc", "TXT", &[r#""v=DMARC1; p=reject""#], "replaced_policy"),
         ("lab", "NS", &["ns.example.net.", "ns.example.com."], ""),
         ("mail", "A", &["192.0.2.26"], "follows_change"),
+        ("shop", "A", &["192.0.2.7", "192.0.2.8"], "follows_change"),
         ("www", "A", &["192.0.2.6"], ""),
         (&whole, "PTR", &["a.example.org."], ""),
     ];
