@@ -47,8 +47,10 @@ fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
 
         world.nameserver(2).behave(ServerBehaviour::Normal);
         world.zone_becomes(&zone, "ACTIVE").await?;
-        let healed = status(api, &zone).await["nameservers"][1].take();
-        assert_eq!((&healed["state"], &healed["error"]), (&json!("CURRENT"), &Value::Null));
+        let healed = async || status(api, &zone).await["nameservers"][1].take();
+        // The zone can be ACTIVE a moment before the error of the server is cleared.
+        world.until("the end of the error", async || Ok(healed().await["error"].is_null())).await?;
+        assert_eq!(healed().await["state"], "CURRENT");
         assert_eq!(api.in_zone(&zone).read("").await.get("status_reason"), None);
         Ok(())
     });
