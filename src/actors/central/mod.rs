@@ -89,7 +89,7 @@ pub struct CentralService {
     wakeups: wakeups::Wakeups,
     pub(crate) emitter: Option<Arc<Emitter>>,
     pub(crate) outbox_age: Duration,
-    /// Limits concurrent imports and exports on this instance.
+    /// Limits concurrent imports on this instance.
     jobs: FairLimit,
     large_writes: FairLimit,
     large_replies: Arc<idempotency::LargeReplies>,

@@ -1,4 +1,4 @@
-//! Runs imports and exports as durable jobs, for [`crate::actors::central::api::tasks`].
+//! Runs imports as durable jobs, and records exports, for [`crate::actors::central::api::tasks`].
 //!
 //! An import fails after 10 crashes, plus one for each 4000 recordsets that it has written.
 //!

@@ -1,4 +1,4 @@
-//! Zone file imports and exports, run as durable jobs.
+//! Zone file imports, which run as durable jobs, and exports.
 //!
 //! A job is a row with a time-limited claim, and another central takes over when the claim expires. Each step commits
 //! under the claim's number, so a central that was superseded commits nothing.
