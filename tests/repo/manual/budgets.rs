@@ -5,7 +5,7 @@
 use super::{pages, root};
 
 /// Every page below `docs/`, including the generated ones.
-const WHOLE_MANUAL: usize = 105_000;
+const WHOLE_MANUAL: usize = 100_000;
 const MAX_PAGES: usize = 105;
 /// The Markdown files in the repository's root, so that text cannot leave the manual's budget by moving there.
 const ROOT_FILES: usize = 7000;
