@@ -373,3 +373,31 @@ fn guest_restores_only_its_own_recordsets() {
         Ok(())
     });
 }
+
+#[test]
+fn later_pages_of_a_search_find_every_spelling() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let api = world.member_of("p1");
+        let mut file =
+            String::from("$ORIGIN example.org.\n$TTL 60\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n");
+        file += "a A 192.0.2.1\nlonger A 192.0.2.10\nsix AAAA 2001:DB8:0::1\nmail MX 1 Host.Example.NET.\n";
+        file += "svc HTTPS 1 host.example.net. ipv4hint=192.0.2.1 ipv6hint=2001:db8::1\n";
+        file += "spf TXT \"v=spf1 ip4:192.0.\" \"2.0/24 ip6:2001:db8::1 a:host.exam\" \"ple.net -all\"\n";
+        let first = zones::create(&world, &api, "example.com.").await?;
+        let marker = api.in_zone(&first).read("/recordsets").await["recordsets"][0]["id"].take();
+        world.advance(std::time::Duration::from_secs(1)).await;
+        zones::import(&world, &api, &file).await?;
+        for (value, expected) in [
+            ("192.0.2.1", ["a", "spf", "svc"]),
+            ("2001:db8::1", ["six", "spf", "svc"]),
+            ("host.example.net", ["mail", "spf", "svc"]),
+        ] {
+            let path = format!("/v2/record_matches?value={value}&marker={}", marker.as_str().unwrap());
+            let mut names = api.get(&path).await.column("matches", "name");
+            names.sort();
+            assert_eq!(names, expected.map(|label| format!("{label}.example.org.")), "{value}");
+        }
+        Ok(())
+    });
+}

@@ -97,6 +97,16 @@ impl Mention {
         }
     }
 
+    /// Frequent types whose records never have this value, so that a search need not read them.
+    pub const fn absent_from(&self) -> &'static [RecordType] {
+        use RecordType::{A, Aaaa, Cname, Mx, Ns, Ptr, Soa, Srv};
+        match self {
+            Self::Address(IpAddr::V4(_)) => &[Aaaa, Cname, Mx, Ns, Ptr, Soa, Srv],
+            Self::Address(IpAddr::V6(_)) => &[A, Cname, Mx, Ns, Ptr, Soa, Srv],
+            Self::Host(_) | Self::Network(_) => &[A, Aaaa, Soa],
+        }
+    }
+
     pub fn find_in(&self, data: &RData) -> Option<Match> {
         mentions(data).iter().filter_map(|(_, seen)| self.matches(seen)).max()
     }

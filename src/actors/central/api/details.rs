@@ -22,6 +22,7 @@ rpcs! { @visibility pub(crate), Central;
     "find_offered_access"   FindOfferedAccess   => Open<Vec<(TransferRequestId, Inherited)>>, repeatable;
     "find_accepted_access"  FindAcceptedAccess  => Open<Vec<(TransferAcceptId, Inherited)>>, repeatable;
     "find_bounded_page"     FindBoundedPage     => BoundedPage<Recordset>,     repeatable;
+    "find_mentions"         FindMentions        => BoundedPage<Recordset>,     repeatable;
 }
 
 /// Lists recordsets. A page of many items also ends at a budget of bytes, which the reply to [`FindRecordsets`] cannot
@@ -31,6 +32,14 @@ pub(crate) struct FindBoundedPage {
     pub(crate) find: FindRecordsets,
     /// The recordsets whose name equals the name filter precede those that match it as a pattern.
     pub(crate) exact_first: bool,
+}
+
+/// Like [`FindBoundedPage`], but may leave out recordsets that cannot have a value. The reply's total means nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindMentions {
+    pub(crate) find: FindRecordsets,
+    /// An address or a host name.
+    pub(crate) value: String,
 }
 
 /// Returns the last serial without each of these changes, where a rollback can reach it.

@@ -13,7 +13,7 @@ use ordain_domain::auth::restrictions::BEYOND_RULES;
 use super::activity::{FindChanges, FindChangesByOrigin, FindHistory, FindHistoryWithoutKeys};
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
-use super::details::{FindBoundedPage, FindPreviousSerials, FindSigningStates, GetZoneQuotas};
+use super::details::{FindBoundedPage, FindMentions, FindPreviousSerials, FindSigningStates, GetZoneQuotas};
 use super::dnssec::FindDnssecEvents;
 use super::file_changes::{ApplyFileChanges, ApplyUndo, UndoChange};
 use super::lookups::{CancelSearch, FindExactFirst};
@@ -52,6 +52,7 @@ const WITHIN_RULES: &[&str] = &[
     FindRecordsets::NAME,
     FindExactFirst::NAME,
     FindBoundedPage::NAME,
+    FindMentions::NAME,
     GetRecordset::NAME,
     CreateRecordset::NAME,
     UpdateRecordset::NAME,

@@ -4,13 +4,14 @@ use ordain_domain::auth::policy::Rule;
 use ordain_domain::auth::policy::Target;
 use ordain_domain::ids::RecordsetId;
 use ordain_domain::page::{BoundedPage, FEW_ITEMS, MAX_ITEMS, Page};
+use ordain_domain::zone::mention::Mention;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::recordset_rules;
 use ordain_store::repo::recordsets::{Listing, Within};
 
 use super::job::Change;
 use super::rules;
-use crate::actors::central::api::details::FindBoundedPage;
+use crate::actors::central::api::details::{FindBoundedPage, FindMentions};
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -53,13 +54,13 @@ impl Handle<GetRecordset> for CentralService {
 
 impl Handle<FindRecordsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindRecordsets) -> Result<Page<Recordset>, Fault> {
-        Ok(self.find_recordsets(cx, m, false, false).await?.page)
+        Ok(self.find_recordsets(cx, m, false, false, None).await?.page)
     }
 }
 
 impl Handle<FindExactFirst> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindExactFirst) -> Result<Page<Recordset>, Fault> {
-        Ok(self.find_recordsets(cx, m.0, true, false).await?.page)
+        Ok(self.find_recordsets(cx, m.0, true, false, None).await?.page)
     }
 }
 
@@ -67,7 +68,14 @@ impl Handle<FindBoundedPage> for CentralService {
     async fn handle(&self, cx: &Cx, mut m: FindBoundedPage) -> Result<BoundedPage<Recordset>, Fault> {
         m.find.page.limit = m.find.page.limit.min(MAX_ITEMS);
         let is_bounded = m.find.page.limit > FEW_ITEMS;
-        self.find_recordsets(cx, m.find, m.exact_first, is_bounded).await
+        self.find_recordsets(cx, m.find, m.exact_first, is_bounded, None).await
+    }
+}
+
+impl Handle<FindMentions> for CentralService {
+    async fn handle(&self, cx: &Cx, mut m: FindMentions) -> Result<BoundedPage<Recordset>, Fault> {
+        m.find.page.limit = m.find.page.limit.min(MAX_ITEMS);
+        self.find_recordsets(cx, m.find, false, true, Mention::parse(&m.value).ok().as_ref()).await
     }
 }
 
@@ -78,6 +86,7 @@ impl CentralService {
         m: FindRecordsets,
         exact_first: bool,
         is_bounded: bool,
+        mentioning: Option<&Mention>,
     ) -> Result<BoundedPage<Recordset>, Fault> {
         if let Err(refusal) =
             self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
@@ -92,7 +101,8 @@ impl CentralService {
         let among = m.zone_id.is_none().then(|| cx.caller.rule_zones()).flatten();
         let (scope, m, among) = (&scope(cx), &m, among.as_deref());
         let found = self.searches.list(&self.store, cx, |tx, effort| {
-            let listing = Listing { filter: &m.filter, page: &m.page, exact_first, is_bounded, effort };
+            let listing =
+                Listing { filter: &m.filter, page: &m.page, exact_first, is_bounded, effort, mentioning };
             Box::pin(async move {
                 match (m.zone_id, among) {
                     // Access to a zone includes all its recordsets.

@@ -1,6 +1,6 @@
 //! `/v2/record_matches`: the records that have an address or a host name, as a plan to replace it would find them.
 //!
-//! No index knows every spelling, so each request reads one page of the ordinary list of recordsets.
+//! No index knows every spelling, so each request reads one page of the recordsets that may have the value.
 
 use actix_web::HttpResponse;
 use ordain_domain::dns::zonefile::read_stored;
@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{blocking, load};
+use crate::actors::central::api::details::{FindBoundedPage, FindMentions};
 use crate::actors::central::api::recordsets::FindRecordsets;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
@@ -71,7 +72,11 @@ async fn list(ctx: Ctx) -> HandlerResult {
     let limit = ctx.api.settings.max_limit.min(MAX_RECORDSETS);
     let page = PageRequest { limit, ..load::page(&ctx, RecordsetSortKey::CreatedAt, marker) };
     let find = FindRecordsets { zone_id, filter: RecordsetFilter::default(), page, count: false };
-    let found = read_page(&ctx, find, false).await?;
+    // Most zones fit on one page, which then need not wait among the project's searches.
+    let found = match marker {
+        None => read_page(&ctx, FindBoundedPage { find, exact_first: false }).await?,
+        Some(_) => read_page(&ctx, FindMentions { find, value: value.to_string() }).await?,
+    };
     let sets = found.page.items;
     let marker = sets.last().filter(|_| found.is_cut || sets.len() as u64 >= limit).map(|last| last.id);
     let matches = blocking(move || sets.iter().flat_map(|set| matches_in(set, &value)).collect()).await?;

@@ -23,6 +23,7 @@ use serde::Serialize;
 use self::access::Access;
 use self::view::RecordsetView;
 use super::{HandlerResult, method_not_allowed, warnings};
+use crate::actors::central::api::Central;
 use crate::actors::central::api::details::FindBoundedPage;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
@@ -38,7 +39,7 @@ use crate::http::extract::path_id::{self, LoneRecordsetPath, RecordsetPath, Zone
 use crate::http::middleware::kind::Kind;
 use crate::http::openapi::{self, Body, Operation, Parameter};
 use crate::http::routes::Routes;
-use crate::transport::Fault;
+use crate::transport::{Fault, Message};
 
 const SORT_KEYS: [(&str, RecordsetSortKey); 7] = [
     ("created_at", RecordsetSortKey::CreatedAt),
@@ -219,7 +220,8 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         .is_some_and(|name| name.labels().any(|label| label == "*"));
     let message = FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts };
     let exact_first = is_wildcard_name && ctx.query.get("sort_key").is_none_or(str::is_empty);
-    let BoundedPage { page: found, is_cut } = read_page(ctx, message, exact_first).await?;
+    let BoundedPage { page: found, is_cut } =
+        read_page(ctx, FindBoundedPage { find: message, exact_first }).await?;
     let limit = if is_cut { found.items.len() as u64 } else { limit };
     let last = found.items.last().map(|recordset| recordset.id);
     let mut aliases = alias::states(ctx, &found.items).await?;
@@ -243,10 +245,9 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
 /// Reads a page. One of many bytes then waits among the project's large pages, because its serialisation takes long.
 pub(super) async fn read_page(
     ctx: &Ctx,
-    find: FindRecordsets,
-    exact_first: bool,
+    find: impl Message<To = Central, Reply = BoundedPage<Recordset>>,
 ) -> Result<BoundedPage<Recordset>, ApiError> {
-    let found = ctx.search(FindBoundedPage { find, exact_first }).await?;
+    let found = ctx.search(find).await?;
     if is_large(found.page.items.iter().flat_map(|set| &set.records).map(String::len)) {
         ctx.slot.count_as(Kind::LargePage, ctx.cx.deadline).await?;
     }

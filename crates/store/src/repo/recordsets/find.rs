@@ -2,9 +2,12 @@
 //!
 //! Invariants: a recordset is listed once, even if several of its records match.
 
+use std::net::IpAddr;
+
 use ordain_domain::ids::ZoneId;
 use ordain_domain::page::{BoundedPage, Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
 use ordain_domain::zone::Zone;
+use ordain_domain::zone::mention::Mention;
 use ordain_domain::zone::recordset::Recordset;
 
 use super::super::list::counts::Counts;
@@ -24,6 +27,8 @@ use crate::value::Value;
 
 /// Pages of up to this many rows, read in index order, count as small reads.
 const SMALL_PAGE_ROWS: u64 = 100;
+/// In a larger list, the search for one page of candidates could exceed a request's time. So none is left out there.
+const MAX_SIFTED_ROWS: u64 = 1_000_000;
 
 /// The set of recordsets to list.
 #[derive(Debug, Clone, Copy)]
@@ -44,6 +49,8 @@ pub struct Listing<'a> {
     /// The page also ends at the budget of bytes.
     pub is_bounded: bool,
     pub effort: Effort,
+    /// Recordsets that cannot have this value may be left out, and the page's total then means nothing.
+    pub mentioning: Option<&'a Mention>,
 }
 
 /// Returns a page of recordsets. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -53,7 +60,7 @@ pub async fn find(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Page<Recordset>, StoreError> {
-    let listing = Listing { filter, page, exact_first: false, is_bounded: false, effort: Effort::Search };
+    let listing = Listing::whole(filter, page);
     Ok(listing.within(tx, within).await.map_err(ListError::into_store_error)?.page)
 }
 
@@ -65,12 +72,16 @@ pub async fn find_in_zone(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Option<Page<Recordset>>, StoreError> {
-    let listing = Listing { filter, page, exact_first: false, is_bounded: false, effort: Effort::Search };
+    let listing = Listing::whole(filter, page);
     let found = listing.in_zone(tx, zone, scope).await.map_err(ListError::into_store_error)?;
     Ok(found.map(|found| found.page))
 }
 
-impl Listing<'_> {
+impl<'a> Listing<'a> {
+    const fn whole(filter: &'a RecordsetFilter, page: &'a PageRequest<RecordsetSortKey>) -> Self {
+        Self { filter, page, exact_first: false, is_bounded: false, effort: Effort::Search, mentioning: None }
+    }
+
     /// See [`find_in_zone`].
     pub async fn in_zone(
         self,
@@ -78,7 +89,8 @@ impl Listing<'_> {
         zone: ZoneId,
         scope: &Scope,
     ) -> Result<Option<BoundedPage<Recordset>>, ListError> {
-        if *self.filter == RecordsetFilter::default() && self.page.sort_key == RecordsetSortKey::CreatedAt {
+        let is_unfiltered = *self.filter == RecordsetFilter::default() && self.mentioning.is_none();
+        if is_unfiltered && self.page.sort_key == RecordsetSortKey::CreatedAt {
             return Ok(by_creation(tx, zone, scope, self).await?);
         }
         let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
@@ -140,6 +152,10 @@ impl Listing<'_> {
         mut list: IndexedList,
     ) -> Result<BoundedPage<Recordset>, ListError> {
         list.list = self.selecting(list.list);
+        if let Some(value) = self.mentioning.filter(|_| list.size <= MAX_SIFTED_ROWS) {
+            list.filter.append(&may_mention(tx.dialect(), value));
+            list.total = Some(0);
+        }
         let (rows, total) = match self.exact_first {
             true => self.exact_then_others(tx, indexes, list).await?,
             false => list.page(tx, self.page, self.effort).await?,
@@ -346,6 +362,23 @@ fn conditions(dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) ->
         let each = dialect.each_text("r.records");
         query.push(" AND (SELECT count(*) FROM ").push(&each).push(" WHERE TRUE");
         query.and_ascii_caseless(dialect, "d.value", Some(data)).push(") > 0");
+    }
+    query
+}
+
+fn may_mention(dialect: Dialect, value: &Mention) -> Query {
+    let mut query = Query::new(" AND r.kind NOT IN ");
+    query.bind_list(value.absent_from().iter().copied());
+    if let Mention::Address(IpAddr::V4(address)) = value {
+        // An IPv4 address has one spelling, apart from the generic form, which begins with a backslash.
+        query.push(" AND (r.kind <> 'A'");
+        for literal in [address.to_string().as_str(), "\\"] {
+            query
+                .push(" OR r.records")
+                .push(dialect.matches())
+                .bind(dialect.pattern_around(&["", literal, ""]));
+        }
+        query.push(")");
     }
     query
 }
