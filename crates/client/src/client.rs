@@ -170,14 +170,14 @@ impl Client {
             let delay = attempts.delay_after(&error, retry_after);
             match delay.filter(|delay| *delay < deadline.saturating_duration_since(Instant::now())) {
                 Some(delay) => sleep(delay).await,
-                // A 429 would hide that an earlier attempt may have been carried out.
+                // A 429 or a refused connection would hide that an earlier attempt may have been carried out.
                 None => {
-                    return Err(earlier_failure
-                        .filter(|_| error.status() == Some(StatusCode::TOO_MANY_REQUESTS))
-                        .unwrap_or(error));
+                    let had_no_effect = error.status() == Some(StatusCode::TOO_MANY_REQUESTS)
+                        || (error.is_passing() && !error.may_have_happened());
+                    return Err(earlier_failure.filter(|_| had_no_effect).unwrap_or(error));
                 }
             }
-            if error.is_passing() {
+            if error.is_passing() && error.may_have_happened() {
                 earlier_failure = Some(error);
             }
         }

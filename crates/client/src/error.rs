@@ -109,15 +109,19 @@ impl Error {
     pub fn may_have_happened(&self) -> bool {
         match self {
             Self::Api(_) | Self::Proxy(_) => self.status().is_some_and(|status| status.is_server_error()),
-            Self::Invalid(_) | Self::TaskFailed { .. } => false,
+            Self::Invalid(_)
+            | Self::TaskFailed { .. }
+            | Self::NoAnswer { cause: HttpError::NotConnected { .. }, .. } => false,
             _ => true,
         }
     }
 
     /// True for a failure that a restart or a fail-over causes.
     pub(crate) fn is_passing(&self) -> bool {
-        matches!(self, Self::NoAnswer { cause: HttpError::Failed { .. }, .. })
-            || self.status().is_some_and(|status| matches!(status.as_u16(), 502..=504))
+        matches!(
+            self,
+            Self::NoAnswer { cause: HttpError::NotConnected { .. } | HttpError::Failed { .. }, .. }
+        ) || self.status().is_some_and(|status| matches!(status.as_u16(), 502..=504))
     }
 
     /// The status of the API's or a proxy's response.

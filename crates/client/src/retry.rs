@@ -67,6 +67,7 @@ mod tests {
             (refusal(504), 0, vec![]),
             (broken(), 2, vec![100, 200]),
             (broken(), 0, vec![]),
+            (no_answer(HttpError::NotConnected { reason: String::new() }), 1, vec![100]),
             (no_answer(HttpError::Timeout { limit: MAX_DELAY }), 3, vec![]),
             (refusal(500), 3, vec![]),
             (refusal(409), 3, vec![]),

@@ -83,7 +83,10 @@ pub struct HttpResponse {
 pub enum HttpError {
     #[error("request timed out after {} ms", limit.as_millis())]
     Timeout { limit: Duration },
-    /// Connecting, sending or receiving failed.
+    /// No connection was made, so nothing was sent.
+    #[error("{reason}")]
+    NotConnected { reason: String },
+    /// Sending or receiving failed.
     #[error("{reason}")]
     Failed { reason: String },
     /// The URL is invalid.
@@ -183,7 +186,8 @@ impl HttpClient {
             request.headers_mut().insert(hyper::header::CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
         let exchange = async {
-            let (head, body) = self.client.request(request).await.map_err(|e| failed(&e))?.into_parts();
+            let (head, body) =
+                self.client.request(request).await.map_err(|error| unanswered(&error))?.into_parts();
             let body =
                 Limited::new(body, self.response_limit).collect().await.map_err(|e| failed(&*e))?.to_bytes();
             Ok(HttpResponse { status: head.status, headers: head.headers, body })
@@ -198,6 +202,10 @@ impl HttpClient {
 pub fn encoded(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
+}
+
+fn unanswered(error: &hyper_util::client::legacy::Error) -> HttpError {
+    if error.is_connect() { HttpError::NotConnected { reason: format_chain(error) } } else { failed(error) }
 }
 
 /// Includes the source chain, because hyper's top-level errors omit the cause.

@@ -243,7 +243,7 @@ impl Neutron {
             let result = http.send(HttpRequest { url: url.clone(), headers, ..HttpRequest::default() }).await;
             let is_transient = match &result {
                 Ok(response) => matches!(response.status.as_u16(), 502..=504),
-                Err(HttpError::Failed { .. }) => true,
+                Err(HttpError::NotConnected { .. } | HttpError::Failed { .. }) => true,
                 Err(HttpError::Timeout { .. } | HttpError::Address) => false,
             };
             if is_transient && tries < self.config.retries {

@@ -178,7 +178,7 @@ impl Client {
 
     async fn send<T: DeserializeOwned>(&self, request: &Request, is_write: bool) -> anyhow::Result<T> {
         let result = self.api.call(request).await;
-        if is_write && result.as_ref().is_err_and(api::refusal::leaves_outcome_open) {
+        if is_write && result.as_ref().is_err_and(ordain_client::Error::may_have_happened) {
             return self.explain(result).context("the change may have been made");
         }
         self.explain(result)

@@ -64,9 +64,10 @@ impl OverApi {
             (Some(refusal), _) if refusal.status == StatusCode::FORBIDDEN => {
                 Err(error.context("the status needs a token with the role admin"))
             }
-            (_, Some(HttpError::Timeout { .. } | HttpError::Failed { .. })) => {
-                Ok(Status::from_api_failure("", error.to_string()))
-            }
+            (
+                _,
+                Some(HttpError::Timeout { .. } | HttpError::NotConnected { .. } | HttpError::Failed { .. }),
+            ) => Ok(Status::from_api_failure("", error.to_string())),
             _ => Err(error),
         }
     }

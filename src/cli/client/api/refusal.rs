@@ -40,14 +40,6 @@ pub(in crate::cli::client) fn is_write(method: &Method, path: &str, body: Option
     !(method.is_safe() || is_plan || is_dry_run)
 }
 
-/// True if a write that got this error may have been carried out.
-pub(in crate::cli::client) fn leaves_outcome_open(error: &Error) -> bool {
-    // This is how hyper words a failure before it has sent anything.
-    let was_not_sent =
-        matches!(error, Error::NoAnswer { cause, .. } if cause.to_string().contains("(Connect)"));
-    error.may_have_happened() && !was_not_sent
-}
-
 /// True if a change set failed only because its recordsets are not as they were read.
 pub(in crate::cli::client) fn is_conflict(error: &anyhow::Error) -> bool {
     error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.is_conflict())

@@ -108,3 +108,12 @@ async fn later_refusal_does_not_hide_a_write() {
     assert!(client.import_zone(file).await.unwrap_err().may_have_happened());
     server.check_faults_used().await.unwrap();
 }
+
+#[tokio::test]
+async fn write_without_a_connection_has_not_happened() {
+    let client =
+        ordain_client::Client::new(&format!("http://{}", crate::support::ports::free_port()), "token")
+            .unwrap();
+    let failure = client.create_recordset("z1", &host("www", "192.0.2.1")).await.unwrap_err();
+    assert!(!failure.may_have_happened(), "{failure:?}");
+}
