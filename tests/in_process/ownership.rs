@@ -335,6 +335,8 @@ fn push_never_writes_an_old_ds_record_of_a_hosted_child() {
             assert!(dynamic_update(&site.world, &site.zone, &key, operations).await);
             let rrsets = [rrset(CHILD, "DS", &[&old]), rrset(host, "A", &["192.0.2.1"])];
             api.patch(POWERDNS, json!({"rrsets": rrsets})).await.is(204);
+            let of_file = json!({"from_zone_file": true, "changes": [upsert(CHILD, "DS", &[&old])]});
+            site.member("shop").post("/changesets", of_file).await.is(400).mentions("fit no key");
             assert_eq!(site.state(CHILD, "DS").await, before);
             assert!(!site.set(host, "A").await.is_null());
         };

@@ -36,7 +36,7 @@ use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
 use self::rivals::Objection;
 use super::prepared::{Prepared, more_needed};
-use super::{occlusion, record_bytes};
+use super::{occlusion, pushed_ds, record_bytes};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::writer::ZoneWriter;
 use crate::actors::central::{CentralService, refusals};
@@ -166,6 +166,12 @@ impl CentralService {
         let Request { cx, prepared, writes, around, .. } = *request;
         if is_guest {
             let breaches = Box::pin(redirected_name_servers(tx, cx, writer.zone(), writes)).await?;
+            if !breaches.is_empty() {
+                return Ok(breaches);
+            }
+        }
+        if request.source == Source::File && prepared.undoes.is_none() {
+            let breaches = Box::pin(pushed_ds::ds_of_children(tx, writer.zone(), writes)).await?;
             if !breaches.is_empty() {
                 return Ok(breaches);
             }
