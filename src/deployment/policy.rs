@@ -140,7 +140,7 @@ mod tests {
     fn policy_dirs_load_after_the_file_in_name_order() {
         let folder = tempfile::tempdir().unwrap();
         let files = [
-            ("policy.yaml", "get_zone: '!'\nget_tld: '!'\n"),
+            ("policy.yaml", "get_zone: '!'\nget_tld: '!'\nfind_zones:\n"),
             ("policy.d/20.yaml", "get_zone: 'rule:helper'\nhelper: 'role:x'\n"),
             ("policy.d/10.json", "{\"get_zone\": \"!\", \"create_zone\": \"@\"}"),
             ("policy.d/.hidden.yaml", "[broken"),
@@ -150,6 +150,7 @@ mod tests {
         let x = Identity { roles: vec!["x".into()], ..Identity::default() };
         let allows = |rule| policy.allows(rule, &x, &Target::default());
         assert!(allows(Rule::GetZone) && allows(Rule::CreateZone) && !allows(Rule::GetTld));
+        assert!(!allows(Rule::FindZones));
         assert_eq!(
             origins["get_zone"].to_string(),
             format!("{}, line 1", folder.path().join("policy.d/20.yaml").display())
@@ -165,6 +166,7 @@ mod tests {
             ("get_zone: '@'\nget_zoone: '@'\n", "line 2", "get_zoone: is unknown"),
             ("get_zone: '@'\nget_zone: '@'\n", "line 2", "twice"),
             ("get_zone: {role: admin}\n", "line 1", "quoted string"),
+            ("get_zone: # role:admin\n", "line 1", "has no value and never grants access"),
         ] {
             let folder = tempfile::tempdir().unwrap();
             let found = warnings(&with(folder.path(), &[("policy.yaml", text)])).unwrap();

@@ -53,8 +53,9 @@ pub fn read(text: &str) -> Result<(Vec<RuleLine>, Vec<PolicyFileError>), PolicyF
         let text = match value {
             _ if is_empty && is_tag => None,
             Value::Null => {
-                warn("has no value, which allows everyone");
-                Some(String::new())
+                // `oslo.policy` allows everyone here, but the usual cause is a value that was deleted or commented out.
+                warn("has no value and never grants access; to allow everyone, write \"@\"");
+                Some(UNCLEAR.to_owned())
             }
             Value::Sequence(alternatives) => from_list(&alternatives, &mut warn),
             value => value.as_str().map(str::to_owned),
