@@ -1,7 +1,7 @@
 //! A cache of packed AXFR messages. A new version of a zone reuses the messages of its unchanged parts.
 //!
 //! Invariants: cached messages match their version exactly. One version per zone is cached, with a total size limit and
-//! LRU eviction. Only one zone is packed for the cache at a time.
+//! LRU eviction. Only one zone is packed for the cache at a time. A zone that does not fit keeps its first parts.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -37,6 +37,8 @@ pub(crate) struct Packed {
     version: Weak<ZoneData>,
     parts: Vec<PackedPart>,
     octets: usize,
+    /// The last parts are missing, so each transfer packs those again.
+    is_cut: bool,
 }
 
 impl Packed {
@@ -68,7 +70,7 @@ impl PackedZones {
     #[must_use]
     pub(crate) fn get(&self, zone: &Arc<ZoneData>) -> Option<Arc<Packed>> {
         let mut all = self.cached.lock();
-        let index = all.iter().position(|cached| cached.is_of(zone))?;
+        let index = all.iter().position(|cached| !cached.is_cut && cached.is_of(zone))?;
         let cached = all.remove(index)?;
         all.push_back(Arc::clone(&cached));
         Some(cached)
@@ -79,7 +81,15 @@ impl PackedZones {
         let packing_permit =
             (zone.records() >= MIN_RECORDS).then(|| self.packing_permit.try_acquire().ok()).flatten()?;
         let former = self.cached.lock().iter().find(|cached| cached.id == zone.version().id).cloned();
-        Some(Packing { all: self, zone, former, parts: Vec::new(), octets: 0, _permit: packing_permit })
+        Some(Packing {
+            all: self,
+            zone,
+            former,
+            parts: Vec::new(),
+            octets: 0,
+            is_cut: false,
+            _permit: packing_permit,
+        })
     }
 }
 
@@ -90,8 +100,8 @@ pub(crate) struct Packing<'p> {
     zone: &'p Arc<ZoneData>,
     former: Option<Arc<Packed>>,
     parts: Vec<PackedPart>,
-    /// Exceeds [`MAX_CACHE_SIZE`] if the zone cannot be cached.
     octets: usize,
+    is_cut: bool,
     _permit: SemaphorePermit<'p>,
 }
 
@@ -122,22 +132,27 @@ impl Packing<'_> {
     /// Records a message of the current part.
     pub(crate) fn add(&mut self, message: Message) {
         let has_room = message.len() + MAX_SEAL <= usize::from(u16::MAX);
-        self.octets = if has_room { self.octets.saturating_add(message.len()) } else { usize::MAX };
-        if self.octets > MAX_CACHE_SIZE {
-            self.parts.iter_mut().for_each(|part| part.messages = Vec::new());
-        } else if let Some(part) = self.parts.last_mut() {
+        let Some(part) = self.parts.last_mut() else { return };
+        self.is_cut |= !has_room || self.octets + message.len() > MAX_CACHE_SIZE;
+        if self.is_cut {
+            part.mark = None;
+            self.octets -= part.messages.drain(..).map(|message| message.len()).sum::<usize>();
+        } else {
+            self.octets += message.len();
             part.messages.push(message);
         }
     }
 
     /// Stores the zone in the cache, once all its messages were added.
     pub(crate) fn keep(self) {
-        if self.octets > MAX_CACHE_SIZE {
-            return;
-        }
         let id = self.zone.version().id;
-        let cached =
-            Packed { id, version: Arc::downgrade(self.zone), parts: self.parts, octets: self.octets };
+        let cached = Packed {
+            id,
+            version: Arc::downgrade(self.zone),
+            parts: self.parts,
+            octets: self.octets,
+            is_cut: self.is_cut,
+        };
         let mut all = self.all.cached.lock();
         all.retain(|other| other.id != id);
         all.push_back(Arc::new(cached));
@@ -248,6 +263,31 @@ mod tests {
             before = after;
         }
         assert_eq!(packed.cached.lock().len(), 1, "one version per zone is cached");
+    }
+
+    #[test]
+    fn zone_that_does_not_fit_keeps_its_first_parts() {
+        let (packed, zone) = (PackedZones::default(), version());
+        let request = request(&zone);
+        let transfer = || {
+            let mut packing = packed.begin(&zone).unwrap();
+            // The cache then has room for about half of the zone.
+            packing.octets = MAX_CACHE_SIZE - 25_000;
+            let mut sent = Vec::new();
+            for part in request.zone().parts().map(Some).chain([None]) {
+                for message in packing.part(&request, 1000, part).map(Result::unwrap) {
+                    sent.push(Arc::clone(&message));
+                    packing.add(message);
+                }
+            }
+            packing.keep();
+            sent
+        };
+        let (first, second) = (transfer(), transfer());
+        assert!(packed.get(&zone).is_none());
+        assert_eq!(first, second);
+        let reused = first.iter().zip(&second).filter(|(one, other)| Arc::ptr_eq(one, other)).count();
+        assert!((1..first.len() * 3 / 4).contains(&reused), "{reused} of {}", first.len());
     }
 
     fn put(packed: &PackedZones, zone: &Arc<ZoneData>, messages: impl IntoIterator<Item = Vec<u8>>) {
