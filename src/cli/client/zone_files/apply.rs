@@ -87,7 +87,8 @@ impl Apply {
             let shared = (subjects.len() > 1 && !client.json).then(SharedWarnings::default);
             let together = Run::new(client, &request, source, &query).rehearse(&subjects).await;
             let Together { transient, mut conflicts } = together.unwrap_or_default();
-            let mut run = Run { wait, shared, transient, ..Run::new(client, &request, source, &query) };
+            let interrupt = Interrupt::listen(subjects.len())?;
+            let mut run = Run { wait, shared, transient, interrupt, ..Run::new(client, &request, source, &query) };
             for (index, file) in subjects.iter().enumerate() {
                 source.show_progress(client, index, &subjects);
                 let mut plan = Value::Null;
@@ -150,6 +151,7 @@ struct Run<'a> {
     source: &'a Source,
     query: &'a str,
     wait: bool,
+    interrupt: Interrupt,
     /// A silent dry run, in which no warning fails a file.
     is_rehearsal: bool,
     /// The warnings that a later file settles.
@@ -170,6 +172,7 @@ impl<'a> Run<'a> {
             source,
             query,
             wait: false,
+            interrupt: Interrupt::default(),
             is_rehearsal: false,
             transient: HashSet::new(),
             seen: HashMap::new(),
@@ -213,6 +216,7 @@ impl<'a> Run<'a> {
         conflicts: Vec<String>,
         plan_json: &mut Value,
     ) -> anyhow::Result<(&'static str, String)> {
+        self.interrupt.check()?;
         let Request { dry_run, force, .. } = *self.request;
         let dry_run = dry_run || self.is_rehearsal;
         let local =
@@ -268,7 +272,7 @@ impl<'a> Run<'a> {
         // The command also waits if nothing differed, because the change of an earlier run may not have reached the
         // name servers yet.
         if self.wait {
-            self.client.until_served(&zone, Some(written.as_slice())).await?;
+            self.interrupt.ends(self.client.until_served(&zone, Some(written.as_slice()))).await?;
         }
         let status = match (plan.changeset.is_none(), dry_run) {
             (true, _) => UNCHANGED,
@@ -292,7 +296,7 @@ impl<'a> Run<'a> {
         self.show_further(local, hidden);
         self.ensure_no_warnings("the zone was created")?;
         if self.wait {
-            files::until_imported(self.client, &task, &Interrupt::default()).await?;
+            files::until_imported(self.client, &task, &self.interrupt).await?;
         }
         Ok(if self.client.json { task.message().to_owned() } else { files::imported(&task) })
     }

@@ -99,6 +99,15 @@ async fn many_files_are_imported_and_exported_as_if_one_after_the_other() {
 
 #[tokio::test]
 async fn interrupted_import_says_which_zones_exist() {
+    assert_interruption_is_reported("import", "COMPLETE").await;
+}
+
+#[tokio::test]
+async fn interrupted_apply_says_which_zones_exist() {
+    assert_interruption_is_reported("apply", "CREATED").await;
+}
+
+async fn assert_interruption_is_reported(verb: &str, success: &str) {
     // The rate limit keeps the command from ending before the signal.
     let shell = Shell::configured("central.quotas.zones = 200\napi.rate_limit = 20\napi.rate_burst = 20");
     let zones = Vec::from_iter((0..200).map(|number| format!("z{number:03}.example")));
@@ -107,7 +116,7 @@ async fn interrupted_import_says_which_zones_exist() {
             format!("$ORIGIN {zone}.\n$TTL 60\n@ SOA ns.example. a.example.org. 1 3600 600 86400 60\n");
         std::fs::write(shell.folder.path().join(zone), text).unwrap();
     }
-    let mut command = shell.command(&format!("zone import {} --json", zones.join(" ")));
+    let mut command = shell.command(&format!("zone {verb} {} --json", zones.join(" ")));
     let import = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let first = async || answer(&shell.server.dns(), "z000.example.", RecordType::SOA, false).await;
     until_async("the first zone", async || first().await.is_ok_and(|soa| !soa.is_empty())).await;
@@ -115,7 +124,7 @@ async fn interrupted_import_says_which_zones_exist() {
     let output = import.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(1));
     let rows: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
-    let (done, left): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row["status"] == "COMPLETE");
+    let (done, left): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row["status"] == success);
     assert!(left.iter().all(|row| row["message"].as_str().unwrap().starts_with("not begun")), "{left:?}");
     assert_eq!((shell.json("zone list").as_array().unwrap().len(), rows.len()), (done.len(), zones.len()));
 }
