@@ -205,7 +205,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
     #[rustfmt::skip]
     let cases: &[Case] = &[
         (None, "_spf TXT", POLICIES),
-        (None, r#"_spf TXT "moved""#, POLICIES),
+        (None, r#"_spf TXT "moved""#, &[("OTHER. TXT", "missing_spf_policy"), ("ZONE. TXT", "missing_spf_policy"), ("_spf.ZONE. TXT", "lost_spf_senders")]),
         (None, r#"_spf TXT "v=spf1 a mx a a a a a a -all""#, &[("ZONE. TXT", "spf_lookups")]),
         (None, r#"_spf TXT "v=spf1 a mx a a a a a a a a -all""#, &[("OTHER. TXT", "spf_lookups"), ("ZONE. TXT", "spf_lookups")]),
         (None, "mail._domainkey TXT", &[("mail._domainkey.OTHER. CNAME", "missing_in_other_zone")]),
@@ -218,6 +218,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
         (None, "merge @ A 203.0.113.1", &[("ZONE. TXT", "moves_mail")]),
         (None, "@ A 203.0.113.1 | 203.0.113.2", &[("ZONE. TXT", "moves_mail")]),
         (None, "@ MX", &[("ZONE. MX", "lost_mail_servers")]),
+        (Some(r#"new TXT "v=spf1 ip4:192.0.2.9 -all""#), r#"new TXT "proof=2""#, &[("new.ZONE. TXT", "lost_spf_senders")]),
         (None, "merge app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (None, "app A 203.0.113.1", &[("app.ZONE. HTTPS", "stale_hint")]),
         (MTA_STS, "merge @ MX 1 mx.example.net.", &[("_mta-sts.ZONE. TXT", "stale_mta_sts")]),
@@ -246,7 +247,6 @@ fn notes_name_an_spf_policy_that_an_edit_leaves_behind() {
     let cases = [
         ("ip4:192.0.2.25", "mail A 192.0.2.50", "the SPF policy still allows 192.0.2.25 instead"),
         ("ip4:192.0.2.0/24", "mail A 192.0.2.50", "check that the server there accepts it"),
-        ("mx", r#"@ TXT "proof=2""#, "the new texts replace the SPF policy"),
     ];
     let wire = &Wire::Typed;
     wire.run(async {

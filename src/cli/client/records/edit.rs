@@ -10,6 +10,7 @@ use hyper::{Method, StatusCode};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dns::zonefile::read_stored;
+use ordain_domain::zone::check::is_spf_policy;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -124,7 +125,13 @@ impl Target<'_> {
             Edit::Set { records, ttl, description, keep } => {
                 let ttl = ttl.or(old.ttl.filter(|_| *keep));
                 let description = if *keep && description.is_none() { &old.description } else { description };
-                (self.completed_unless_held(records, &held)?, ttl, description)
+                let records = self.completed_unless_held(records, &held)?;
+                ensure!(
+                    !self.has_spf_policy(&held) || self.has_spf_policy(&records),
+                    "this would delete the SPF policy of {subject}; use `ordain record add` to keep it, or first \
+                     delete it with `ordain record remove`"
+                );
+                (records, ttl, description)
             }
             Edit::Add { records, ttl } => {
                 let added = self.completed_unless_held(records, &held)?;
@@ -178,6 +185,12 @@ impl Target<'_> {
             printable(&joined)
         );
         Ok(all)
+    }
+
+    fn has_spf_policy(&self, records: &[String]) -> bool {
+        let is_policy =
+            |text: &String| read_stored(RecordType::Txt, text).is_ok_and(|data| is_spf_policy(&data));
+        self.kind.parse() == Ok(RecordType::Txt) && records.iter().any(is_policy)
     }
 
     fn union(&self, mut all: Vec<String>, more: &[String]) -> Vec<String> {

@@ -21,10 +21,13 @@ fn values_are_added_and_removed_beside_others() {
     );
     shell.expect(0, "record remove example.org @ TXT \"site=1\"", "60   \"v=spf1 -all\"\n");
     shell.expect(
-        0,
+        1,
         "record set example.org @ TXT new",
-        "replaced: \"v=spf1 -all\" (TTL 60) (description: mail)\n",
+        "this would delete the SPF policy of example.org. TXT",
     );
+    shell.run(0, "record add example.org @ TXT old");
+    shell.run(0, "record remove example.org @ TXT \"v=spf1~-all\"");
+    shell.expect(0, "record set example.org @ TXT new", "replaced: old (TTL 60) (description: mail)\n");
     let change = shell.json("record set example.org @ TXT newer")["changes"][0].take();
     assert_eq!((&change["op"], &change["old"]["records"]), (&json!("upsert"), &json!(["new"])));
     shell.expect(0, "record remove example.org @ TXT newer", "deleted");

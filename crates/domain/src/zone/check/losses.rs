@@ -138,9 +138,11 @@ impl Sides<'_> {
     fn spf_senders(&self) -> Option<Loss> {
         let old = senders(self.old)?;
         let Some(new) = senders(self.new) else {
-            // This happens when a text is set that was meant to be added.
+            // A text that takes the policy's place was probably meant to be added.
             let harm = String::from("the new texts replace the SPF policy, so the name has none");
-            let loss = (Code::FollowsChange, harm, "add it again if the name sends mail");
+            let gains_text = self.new.iter().any(|data| !self.old.contains(data));
+            let code = if gains_text { Code::LostSpfSenders } else { Code::FollowsChange };
+            let loss = (code, harm, "add it again if the name sends mail");
             return (!self.new.is_empty()).then_some(loss);
         };
         let mut lost = Vec::from_iter(old.difference(&new).map(|term| term.escape_default().to_string()));

@@ -24,7 +24,7 @@ pub(crate) fn version_tag(data: &RData) -> Option<String> {
     value.split([';', ' ']).next().map(str::to_owned)
 }
 
-pub(super) fn is_spf_policy(data: &RData) -> bool {
+pub fn is_spf_policy(data: &RData) -> bool {
     text_of(data).is_some_and(|text| spf::terms(&text).is_some())
 }
 

@@ -40,6 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 pub use self::excerpt::{Excerpt, Stored};
+pub use self::mail::is_spf_policy;
 pub(super) use self::mail::{is_dkim_key, text_of, version_tag};
 pub use self::records::is_reverse;
 pub(super) use self::records::{CAA_TAGS, named_host};
