@@ -354,6 +354,9 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         api.create_recordset(zone, "*.example.org.", "A", &["192.0.2.1"]).await?;
         assert_eq!(found().await, "");
 
+        let other = &api.create_zone("example.net.").await?.id;
+        api.delete(&format!("/v2/zones/{zone}")).await.is(400).mentions(NS1);
+        api.delete_zone(other).await?;
         api.delete_zone(zone).await?;
         world.zone_reaches(zone, Status::Deleted).await?;
         assert!(found().await.ends_with("the zone example.org. is deleted"));

@@ -15,6 +15,7 @@ use ordain_domain::zone::lookup::{self, Cut, Located};
 use ordain_domain::zone::managed::Write;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_store::repo::admin::trouble;
 use ordain_store::repo::zones::parent_verdicts;
 use ordain_store::repo::{occlusion, pools, recordsets, zones};
 use ordain_store::{StoreError, Tx};
@@ -96,6 +97,23 @@ pub(crate) async fn without_address(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<
         }
     }
     Ok(found)
+}
+
+/// An NS name that resolvers find only in this zone, of a pool that has other zones.
+pub(crate) async fn needed_name(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<Name>, StoreError> {
+    if zone.progress.is_deleting() || !parent_verdicts::is_delegated_here(tx, zone.id).await? {
+        return Ok(None);
+    }
+    for pool in pools::list(tx).await? {
+        for name in ns_names(&pool).into_iter().filter(|name| name.is_within(&zone.name)) {
+            if in_own_zones(tx, &pool, &name).await?.is_some_and(|(holder, _)| holder == zone.name)
+                && trouble::has_other_zone(tx, pool.id, zone.id).await?
+            {
+                return Ok(Some(name));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// The closest zone that contains `name` and the addresses that it has for it, unless it has delegated the name.

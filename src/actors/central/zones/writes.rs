@@ -21,6 +21,7 @@ use ordain_store::repo::{activity, fences, idempotency, zones};
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
+use crate::actors::central::writer::ns_addresses;
 
 /// Recordsets and journal entries deleted per purge transaction.
 const PURGE_BATCH: u64 = 5000;
@@ -48,7 +49,7 @@ pub(crate) async fn update(
     Ok(zone)
 }
 
-/// Rejects deleting a zone that has subzones or shares. With `delete_shares`, removes the shares instead.
+/// Rejects deleting a zone that has subzones, shares or the name of a name server. With `delete_shares`, removes the shares instead.
 pub(crate) async fn check_deletable(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -61,6 +62,13 @@ pub(crate) async fn check_deletable(
     }
     if zones::children_count(tx, zone.id).await? > 0 {
         return Err(refusals::zone_has_sub_zone().into());
+    }
+    if let Some(name) = ns_addresses::needed_name(tx, zone).await? {
+        return Err(refusals::bad_request(&format!(
+            "The zone has the address of the name server {name}, without which resolvers would lose all other zones. \
+             Take that name out of the pool first or, if the domain has moved away, check its delegation again"
+        ))
+        .into());
     }
     Ok(())
 }

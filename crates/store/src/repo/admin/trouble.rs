@@ -168,3 +168,10 @@ pub async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, Sto
     let sql = "SELECT 1 AS n FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind = 'PRIMARY' LIMIT 1";
     Ok(tx.row(sql, args![pool]).await?.is_some())
 }
+
+/// True if the pool has a zone apart from `zone` and its catalog, whose deletion has not begun.
+pub async fn has_other_zone(tx: &mut dyn Tx, pool: PoolId, zone: ZoneId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM zones WHERE pool_id = $1 AND id <> $2 AND deleted = '0' AND action <> 'DELETE' \
+               AND kind <> 'CATALOG' LIMIT 1";
+    Ok(tx.row(sql, args![pool, zone]).await?.is_some())
+}

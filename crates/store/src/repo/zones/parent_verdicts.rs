@@ -69,6 +69,13 @@ pub async fn with_warning(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.name("name")).collect()
 }
 
+/// True if the last check has found the zone delegated here, at least in part.
+pub async fn is_delegated_here(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
+    let mut query = Query::new("SELECT 1 AS n FROM parent_verdicts WHERE zone_id = ");
+    query.bind(zone).push(" AND state IN ").bind_list([State::Here, State::PartlyHere].map(State::as_str));
+    Ok(tx.row(query.sql, query.args).await?.is_some())
+}
+
 /// The closest zone that contains `name` and was last found delegated here. It may be deleted, but not purged.
 pub async fn delegated_around(tx: &mut dyn Tx, name: &Name) -> Result<Option<Name>, StoreError> {
     let keys = name.ancestors().map(|above| above.key()).chain([name.key()]);
