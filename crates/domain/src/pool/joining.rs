@@ -1,7 +1,7 @@
 //! Name servers that are in a pool, and enter its NS records only once they serve all zones.
 //!
 //! A pool file marks such a server with an attribute that has its name and the address at which it is polled, such as
-//! `ns_joining_1: "ns4.example.org. 198.51.100.4"`.
+//! `ns_joining_1: "ns4.example.org. 198.51.100.4"`. A change that adds as many names as servers needs no mark.
 //!
 //! Invariant: a stored pool has the attribute exactly while it lacks the server's NS record. So a file may keep the
 //! attribute, and applying that file again changes nothing.
@@ -12,6 +12,8 @@ use crate::dns::name::Name;
 use crate::ids::NsRecordId;
 
 pub const ATTRIBUTE_PREFIX: &str = "ns_joining_";
+/// The start of the attributes that Ordain sets. They stay although a file lacks them.
+const OWN_PREFIX: &str = "ns_joining_auto_";
 
 pub fn is_attribute(key: &str) -> bool {
     key.starts_with(ATTRIBUTE_PREFIX)
@@ -41,12 +43,39 @@ pub fn declared(stored: &Pool) -> Pool {
 
 /// Returns a declared pool as it is to be stored. A new pool has no zones to wait for.
 pub fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
+    if let Some(stored) = stored {
+        mark_new_servers(&mut declared, stored);
+    }
     let is_new =
         |name: &Name| has_record(&declared, name) && stored.is_some_and(|old| !has_record(old, name));
     let names = Vec::from_iter(servers(&declared).into_iter().map(|(name, _)| name).filter(is_new));
     declared.ns_records.retain(|record| !names.contains(&record.hostname));
     retain_attributes(&mut declared, |name| names.contains(name));
     declared
+}
+
+/// Pairs the new names with the new servers, in their order. If no present server stays, none can answer meanwhile.
+fn mark_new_servers(declared: &mut Pool, stored: &Pool) {
+    let is_polled = |server: &&Nameserver| stored.nameservers.iter().any(|old| old.at == server.at);
+    if !declared.ns_records.iter().any(|record| has_record(stored, &record.hostname))
+        || !declared.nameservers.iter().any(|server| is_polled(&server))
+    {
+        return;
+    }
+    let earlier = stored.attributes.iter().filter(|(key, _)| key.starts_with(OWN_PREFIX));
+    declared.attributes.extend(earlier.map(|(key, value)| (key.clone(), value.clone())));
+    let marked = servers(declared);
+    let mut names = Vec::from_iter(declared.ns_in_order().into_iter().map(|record| &record.hostname));
+    names.retain(|name| !has_record(stored, name) && !marked.iter().any(|(other, _)| other == *name));
+    let mut added = Vec::from_iter(declared.nameservers.iter().filter(|server| !is_polled(server)));
+    added.retain(|server| !marked.iter().any(|(_, other)| other.at == server.at));
+    if names.len() == added.len() {
+        let keys = (1_u32..).map(|number| format!("{OWN_PREFIX}{number}"));
+        let keys = keys.filter(|key| !declared.attributes.contains_key(key));
+        let values = names.iter().zip(added).map(|(name, server)| format!("{name} {}", server.at));
+        let marks = Vec::from_iter(keys.zip(values));
+        declared.attributes.extend(marks);
+    }
 }
 
 /// Gives a server of a stored pool its NS record.
@@ -103,6 +132,25 @@ mod tests {
         ] {
             let stored = stored.map(|(records, is_marked)| with(records, is_marked));
             assert_eq!(shape(&withheld(with(file.0, file.1), stored.as_ref())), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn name_that_comes_with_a_server_is_withheld_without_a_mark() {
+        let one = pool("native", &["192.0.2.1"]);
+        let waiting = withheld(with(2, false), Some(&one));
+        assert_eq!(servers(&waiting).len(), 1);
+        let mut admitted = waiting.clone();
+        admit(&mut admitted, &Name::parse("ns2.example.org.").unwrap());
+        for (case, file, stored, expected) in [
+            ("joins", with(2, false), &one, (1, 1)),
+            ("still waits", with(2, false), &waiting, (1, 1)),
+            ("was admitted", with(2, false), &admitted, (2, 0)),
+            ("leaves while it waits", one.clone(), &waiting, (1, 0)),
+            ("replaces all servers", pool("native", &["192.0.2.8", "192.0.2.9"]), &one, (2, 0)),
+        ] {
+            let pool = withheld(file, Some(stored));
+            assert_eq!((pool.ns_records.len(), servers(&pool).len()), expected, "{case}");
         }
     }
 
