@@ -42,6 +42,8 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
         let zone = one.zone("example.org.").await;
         one.recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await;
+        let tsig = json!({"name": "outside", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "ZONE", "resource_id": zone});
+        let tsig = format!("/v2/tsigkeys/{}", rig.of("p1", "admin").post("/v2/tsigkeys", tsig).await.id());
         let body = json!({"target_project_id": "p2", "description": "yours"});
         let made = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), body).await;
         let id = made.id();
@@ -71,6 +73,7 @@ fn zone_is_transferred_to_another_project(wire: &Wire) {
         expected["key"] = Value::Null;
         assert_eq!(two.get(&format!("{ACCEPTS}/{accept}")).await.body, expected);
         two.get(&format!("/v2/zones/{zone}")).await.has("project_id", "p2");
+        rig.of("p1", "admin").get(&tsig).await.is(404);
         let sets = two.get("/v2/recordsets").await.has("metadata", json!({"total_count": 3}));
         assert!(sets.column("recordsets", "project_id").iter().all(|project| project == "p2"));
         one.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");

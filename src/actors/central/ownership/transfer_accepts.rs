@@ -8,6 +8,7 @@ use ordain_domain::ids::{ProjectId, TransferAcceptId};
 use ordain_domain::page::Page;
 use ordain_domain::tenancy::ownership_transfer::{TransferAccept, TransferStatus};
 use ordain_domain::time::Timestamp;
+use ordain_domain::zone::ZoneKind;
 use ordain_store::Tx;
 use ordain_store::repo::ownership::{inherited, shares, transfer_accepts, transfer_requests};
 use ordain_store::repo::{recordsets, zones};
@@ -45,7 +46,7 @@ impl Handle<AcceptTransfer> for CentralService {
         self.once::<AcceptTransfer, _, _>(cx, |tx| {
             Box::pin(async {
                 zones::hold_for_create(tx, Some(&accept.project_id), &request.zone_name).await?;
-                self.transfer_ownership(tx, &m, &accept, accept.created_at).await?;
+                self.transfer_ownership(tx, cx, &m, &accept, accept.created_at).await?;
                 let payload = resource::transfer_accept(&accept);
                 let event = Event::of_zone("dns.zone_transfer_accept.create", accept.zone_id, payload);
                 self.emit(tx, cx, event, accept.created_at).await?;
@@ -86,6 +87,7 @@ impl CentralService {
     async fn transfer_ownership(
         &self,
         tx: &mut dyn Tx,
+        cx: &Cx,
         m: &AcceptTransfer,
         accept: &TransferAccept,
         now: Timestamp,
@@ -111,6 +113,9 @@ impl CentralService {
             zones::update_keys::delete_all(tx, zone.id).await?;
             // The previous owner controls those servers, and could go on answering for the zone.
             zone = apex_ns::remove_extra(tx, zone, now).await?;
+            if zone.kind == ZoneKind::Primary {
+                self.delete_keys_of_zone(tx, cx, zone.id).await?;
+            }
         }
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;
