@@ -1,4 +1,4 @@
-//! Notices that PostgreSQL has lost its last standby while commits go on, as after every promotion.
+//! Notices that commits wait for no standby of PostgreSQL, as after every promotion.
 //!
 //! Only a URL with several servers expects a standby. Those may also be poolers of one server, so there must be evidence
 //! of a standby too.
@@ -47,6 +47,6 @@ impl StandbyWatch {
         let Some(state) = replication::of(&self.store).await? else { return Ok(None) };
         self.has_seen_standby |= state.has_standby();
         let has_had_standby = self.has_seen_standby || replication::shows_former_standby(&self.store).await?;
-        Ok(state.lost_standby(has_had_standby))
+        Ok(state.lost_standby(has_had_standby).or_else(|| state.unawaited_standby()))
     }
 }

@@ -121,7 +121,7 @@ checks! {
             "A static token, or an admin project's token in use, expires within 14 days or has expired within 7. Tokens for a week or less are left out.";
         Files "files" Warning "The last reload of a process has failed, as its next start probably would.";
         Backup "backup" Warning "The last backup is older than `[backup] max_age`.";
-        Standby "standby" Warning "`[database] url` has several servers, but the last standby has been gone for a minute.";
+        Standby "standby" Warning "`[database] url` has several servers, but for a minute the last standby has been gone, or commits have not waited for one.";
         Clock "clock" Warning "Clocks differ by more than 10 seconds, or one has skipped a day.";
         Settings "settings" Warning "A setting that must agree differs between hosts, five minutes after their last restart.";
         Policy "policy" Warning "The policy differs between processes, five minutes after its last change.";

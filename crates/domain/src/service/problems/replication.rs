@@ -65,6 +65,21 @@ impl Replication {
         })
     }
 
+    /// The problem of a standby that commits do not wait for.
+    pub fn unawaited_standby(&self) -> Option<Finding> {
+        let is_unawaited = matches!(
+            self.protection(),
+            Protection::NoneNamed | Protection::NotAwaited | Protection::ConfirmedByTools
+        );
+        (is_unawaited && self.has_standby()).then(|| {
+            Finding::new(
+                Check::Standby,
+                "commits do not wait for PostgreSQL's standby, so a fail-over can lose acknowledged changes",
+                "make replication synchronous; `ordain doctor` names the setting",
+            )
+        })
+    }
+
     pub fn protection(&self) -> Protection {
         if self.standby_names.trim().is_empty() {
             return if self.standbys.is_empty() { Protection::SingleServer } else { Protection::NoneNamed };
@@ -161,6 +176,8 @@ mod tests {
                 standbys: Vec::from_iter(is_tool.map(|is_tool| Standby { is_tool, ..Standby::default() })),
             };
             assert_eq!(replication.lost_standby(has_had_standby).is_some(), is_missed, "{replication:?}");
+            let is_unawaited = (names, is_tool) == ("", Some(false));
+            assert_eq!(replication.unawaited_standby().is_some(), is_unawaited, "{replication:?}");
         }
     }
 }
