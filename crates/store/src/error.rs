@@ -78,6 +78,14 @@ pub enum StoreError {
         /// The required schema version.
         wanted: u32,
     },
+    /// Another host has upgraded the schema, and this one has yet to be upgraded.
+    #[error("schema version {found} is newer than the supported version {wanted}: upgrade this host too")]
+    Ahead {
+        /// The current schema version.
+        found: u32,
+        /// The required schema version.
+        wanted: u32,
+    },
     /// The database URL is invalid.
     #[error(
         "database url must be sqlite::memory:, sqlite:PATH or postgresql://USER:PASSWORD@HOST/DATABASE; the optional sslmode parameter must be disable, allow, prefer, require, verify-ca or verify-full"
@@ -101,7 +109,11 @@ impl StoreError {
     pub const fn may_pass(&self) -> bool {
         matches!(
             self,
-            Self::Retry { .. } | Self::Unavailable { .. } | Self::Unsettled { .. } | Self::Behind { .. }
+            Self::Retry { .. }
+                | Self::Unavailable { .. }
+                | Self::Unsettled { .. }
+                | Self::Behind { .. }
+                | Self::Ahead { .. }
         )
     }
 

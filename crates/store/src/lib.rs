@@ -243,12 +243,14 @@ impl Store {
     /// Checks that the schema is at [`Self::latest_version`], without changing it.
     ///
     /// # Errors
-    /// [`StoreError::Behind`] if it is older, [`StoreError::Migration`] if it is newer.
+    /// [`StoreError::Behind`] if it is older. If it is newer, [`StoreError::Ahead`] for a database that hosts share,
+    /// and otherwise [`StoreError::Migration`].
     pub async fn expect_schema(&self) -> Result<(), StoreError> {
         let (found, wanted) = (self.schema_version().await?.unwrap_or(0), Self::latest_version());
         match found.cmp(&wanted) {
             std::cmp::Ordering::Less => Err(StoreError::Behind { found, wanted }),
             std::cmp::Ordering::Equal => Ok(()),
+            std::cmp::Ordering::Greater if self.is_remote() => Err(StoreError::Ahead { found, wanted }),
             std::cmp::Ordering::Greater => {
                 let reason = format!("schema version {found} is newer than the supported version {wanted}");
                 Err(StoreError::Migration { reason })

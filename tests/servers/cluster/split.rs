@@ -183,11 +183,13 @@ async fn unrecoverable_startup_errors_exit_the_process() {
     let newer = "INSERT INTO refinery_schema_history (version, name, applied_on, checksum) \
                  SELECT 9000, 'newer', applied_on, checksum FROM refinery_schema_history LIMIT 1";
     admin.batch_execute(newer).await.unwrap();
+    // A host that is not upgraded yet keeps running, because it may have a local copy to answer from.
+    Part::start(folder, "older", "central", &settings)
+        .until_health(|health| health.contains("upgrade this host"));
+    admin.batch_execute("DELETE FROM refinery_schema_history WHERE version = 9000").await.unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let busy = taken.local_addr().unwrap();
     for (name, services, more, complaint) in [
-        ("newer", "central", String::new(), "migration failed"),
-        ("newer-waiting", "central", String::from("database.migrate = false\n"), "newer"),
         (
             "trust",
             "central",
