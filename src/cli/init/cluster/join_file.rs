@@ -93,9 +93,9 @@ impl JoinFile {
             anyhow!("{} is not a whole join file (line {}); {RENEW}", file.display(), error.line())
         };
         let header: Header = serde_json::from_str(&text).map_err(invalid)?;
-        // A later release would migrate the schema under the other hosts.
+        // A saved file outlasts upgrades. The join itself checks that this release has the database's schema.
         ensure!(
-            header.ordain_join_file == FORMAT && header.release == RELEASE,
+            header.ordain_join_file == FORMAT,
             "the join file is from release {}, and this is {RELEASE}; install the cluster's release here or, if \
              the file is stale, {RENEW}",
             header.release.escape_debug()

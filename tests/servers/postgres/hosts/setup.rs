@@ -74,7 +74,7 @@ async fn mistakes_name_their_cause_and_change_nothing() {
         assert_refused(second.init_unnamed("--join -", &text), cause);
     }
     for (text, cause) in [
-        (join_file.replace("\"release\": \"", "\"release\": \"9"), "is from release 9"),
+        (join_file.replace("\"ordain_join_file\": ", "\"ordain_join_file\": 9"), "is from release"),
         (join_file.replace("\"deployment\": \"", "\"deployment\": \"0"), "another cluster's"),
         (join_file.replace("\"deployment\": \"", "\"deployment\": \"\\u001b"), r"the id \u{1b}"),
         (
