@@ -37,6 +37,9 @@ pub(super) struct Recover {
     /// Use another deployment's dump that has replaced the database.
     #[arg(long, conflicts_with_all = ["zones", "decision", "former_primary", "revoke_credentials"])]
     other_database: bool,
+    /// Let a copy of the database take the place of its original, which you have stopped for good.
+    #[arg(long, conflicts_with_all = ["zones", "decision", "former_primary", "revoke_credentials", "other_database"])]
+    replace_original: bool,
     #[command(flatten)]
     from: Configured,
 }
@@ -60,6 +63,7 @@ impl Recover {
             None if self.former_primary => Request::AcceptFormerPrimary,
             None if self.revoke_credentials => Request::RevokeCredentials,
             None if self.other_database => Request::AcceptOtherDatabase,
+            None if self.replace_original => Request::ReplaceOriginal,
             None => Request::List,
         };
         let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));

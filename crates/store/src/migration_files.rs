@@ -66,6 +66,7 @@ const ALL: &[Files] = files![
     "V0041__saved_versions",
     "V0042__unserved_changes",
     "V0043__record_targets",
+    "V0044__known_copy",
 ];
 
 /// The latest schema version in this build.

@@ -13,7 +13,7 @@ use ordain_domain::zone::recovery::Outcome;
 use ordain_runtime::clock::Clock;
 use ordain_store::driver::Timeline;
 use ordain_store::repo::recovered_zones::{self, Dismissed, Saved};
-use ordain_store::repo::{identity, recovery, zones};
+use ordain_store::repo::{identity, known_copy, recovery, zones};
 use ordain_store::{Store, StoreError};
 
 pub use super::saved::Choice;
@@ -23,7 +23,7 @@ use crate::actors::central::repair::restore;
 use crate::deployment::backups::{BackupError, Print, print_credentials, revoke_all};
 use crate::deployment::comparison::own_user;
 use crate::deployment::served_database::{self, ServedDatabase};
-use crate::deployment::{deposit, open_store};
+use crate::deployment::{Dependencies, deposit, open_store, original};
 
 const ANY_TIME: Timestamp = Timestamp::from_micros(i64::MIN);
 
@@ -40,6 +40,7 @@ pub enum Request {
     RevokeCredentials,
     AcceptFormerPrimary,
     AcceptOtherDatabase,
+    ReplaceOriginal,
 }
 
 /// Runs `ordain db recover`.
@@ -77,6 +78,7 @@ pub fn recover<'a>(
                 Ok(())
             }
             Request::AcceptOtherDatabase => accept_other_database(settings, store, print).await,
+            Request::ReplaceOriginal => replace_original(settings, store, print).await,
             Request::DismissAll => Ok(dismiss(store, Dismissed::All, print).await?),
             Request::AcceptFormerPrimary if !store.is_remote() => {
                 accept_replaced(settings, store, print).await
@@ -213,6 +215,23 @@ async fn accept_other_database(
     let at = Clock::system().now().max(Timestamp::from_micros(mark.saturating_add(1)));
     store.transact(|tx| Box::pin(recovery::accept(tx, at))).await?;
     print("accepted; the hosts now serve its zones, and keep their old local copies as zones.db.former");
+    Ok(())
+}
+
+async fn replace_original(settings: &Settings, store: &Store, print: Print<'_>) -> Result<(), BackupError> {
+    if !store.read(|tx| Box::pin(known_copy::is_recorded(tx))).await? {
+        return Err(BackupError::Refused(String::from(
+            "no process has recorded that this database is a copy, so nothing was changed; if one waits, restart it",
+        )));
+    }
+    let real = Dependencies::real();
+    if let Some((at, _)) = original::find(store, &real, settings.heartbeat_interval, true).await? {
+        return Err(BackupError::Refused(format!(
+            "the original still answers at {at}, so nothing was changed; stop and disable it first"
+        )));
+    }
+    store.transact(|tx| Box::pin(known_copy::forget(tx))).await?;
+    print("accepted; the waiting processes start by themselves");
     Ok(())
 }
 

@@ -1,5 +1,5 @@
-//! Keeps a process from serving another database than the running centrals, or a copy of a running deployment's.
-//! [`Standing`] and [`beacon`] have the rules.
+//! Keeps a process from serving another database than the running centrals.
+//! [`Standing`] has the rule.
 //!
 //! Invariant: only a mismatch stops a service. DNS never waits for the broker or for central.
 //!
@@ -13,24 +13,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain_domain::service::guards::beacon;
 use ordain_domain::service::guards::database::{ProcessDatabase, Timeline};
-use ordain_domain::service::guards::fitness::{Reason, Unfit};
+use ordain_domain::service::guards::fitness::Unfit;
 use ordain_domain::service::guards::standing::{ComparisonResult, HeldBack, Standing};
-use ordain_runtime::health::Condition;
 use ordain_store::Store;
-use ordain_store::repo::admin::deployment;
 use tokio::time::Instant;
 
 use super::Assembly;
 use super::fitness::{Fitness, Guard};
 use crate::actors::central::Membership;
 use crate::actors::reconcile::{Cadence, Next, Periodic};
-use crate::deployment::StartError;
 use crate::deployment::comparison::{Comparison, own_user};
-use crate::deployment::original;
 use crate::deployment::peers::Peers;
-use crate::deployment::startup_retry::retry_with_backoff;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
@@ -127,39 +121,6 @@ impl Assembly {
             tokio::time::sleep(RETRY_DELAY).await;
         }
         Agreement(Some(watch))
-    }
-
-    /// Holds a copy of a running deployment's database, even after that deployment has stopped.
-    pub(super) async fn await_no_original(
-        &self,
-        store: &Store,
-        condition: &Condition,
-    ) -> Result<(), StartError> {
-        let (dependencies, interval) = (&self.dependencies, self.config.heartbeat_interval);
-        let read = move || async move { Ok(store.read(|tx| Box::pin(deployment::beacon(tx))).await?) };
-        let (first_id, first_heartbeat) = retry_with_backoff(condition, read).await?;
-        let (mut first_seen, mut is_copy) = (None, false);
-        loop {
-            if !is_copy {
-                let is_expected = first_seen.is_some();
-                let find = move || async move {
-                    Ok(original::find(store, dependencies, interval, is_expected).await?)
-                };
-                let Some((at, seen)) = retry_with_backoff(condition, find).await? else { break };
-                is_copy = seen.heartbeat > *first_seen.get_or_insert(seen.heartbeat);
-                let unfit =
-                    Unfit::new(Reason::WrongDatabaseAtStart, beacon::finding(&at, is_copy).to_string());
-                self.fitness.report(Guard::Copy, Some(unfit));
-            }
-            // `db detach` changes the id. A new heartbeat shows that another central runs on this database.
-            let (id, heartbeat) = retry_with_backoff(condition, read).await?;
-            if id != first_id || heartbeat > first_heartbeat {
-                break;
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
-        }
-        self.fitness.report(Guard::Copy, None);
-        Ok(())
     }
 
     /// Repeats the comparison, because centrals can start together or while the broker is down, and a fail-over can

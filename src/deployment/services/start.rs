@@ -140,7 +140,7 @@ impl Start {
         if let Some(condition) = &self.central {
             hosts = Box::pin(assembly.await_database_of_hosts(&store)).await?;
             if !agreement.is_proven() {
-                assembly.await_no_original(&store, condition).await?;
+                assembly.await_no_original(&unrestricted, condition).await?;
             }
             Box::pin(assembly.await_second_servers(&unrestricted, condition)).await;
         }

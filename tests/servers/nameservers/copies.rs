@@ -72,10 +72,12 @@ async fn has_shop(server: &NameServer) -> bool {
 }
 
 #[tokio::test]
-async fn copy_touches_nothing_until_it_is_restarted_without_production() {
+async fn copy_touches_nothing_until_a_person_lets_it_replace_production() {
     let mut production = Production::with_copy(true, "");
     let refusal = production.run_on_copy(&["db", "detach"]).unwrap_err();
     assert!(refusal.contains("another running deployment") && refusal.contains("cloned BIND"), "{refusal}");
+    let replace = ["db", "recover", "--replace-original"];
+    assert!(production.run_on_copy(&replace).unwrap_err().contains("the original still answers"));
     let mut verify = std::process::Command::new(program());
     let verify =
         verify.args(["pool", "verify", "--remove-unknown", "--config"]).arg(production.copy.config());
@@ -101,6 +103,9 @@ async fn copy_touches_nothing_until_it_is_restarted_without_production() {
     production.copy.until_health(|health| health.contains("this database is a copy"));
     production.copy.kill();
     production.copy.start_again();
+    production.copy.until_health(|health| health.contains("--replace-original"));
+    assert!(!has_shop(&production.cloud.servers[0]).await);
+    production.run_on_copy(&replace).unwrap();
     production.copy.until_ready();
     assert!(production.copy.log().contains("the database was restored"));
 }
@@ -155,7 +160,9 @@ async fn unrelated_ordain_at_a_master_does_not_hold_a_restored_server() {
     let mut production = Production::with_copy(true, "");
     production.copy.kill();
     let database = rusqlite::Connection::open(production.cloud.folder().join("copy.db")).unwrap();
-    database.execute_batch("UPDATE deployment SET database_id = 'unrelated'").unwrap();
+    let unrelated =
+        "UPDATE deployment SET database_id = 'unrelated'; UPDATE database_mark SET original = NULL";
+    database.execute_batch(unrelated).unwrap();
     production.copy.start_again();
     production.copy.until_ready();
     assert!(production.copy.log().contains("the database was restored"));

@@ -56,8 +56,8 @@ def as_postgres(site: Site, script: str, **variables: str) -> None:
 
 
 def load_own_dump(site: Site, database: str) -> str:
-    """Returns the URL of a database with the dump that the guide to upgrades makes."""
-    dump = pages.span("docs/rolling-upgrade.md", "pg_dump")
+    """Returns the URL of a database with a dump of `pg_dump`."""
+    dump = pages.span(BACKUP_REFERENCE, "pg_dump")
     as_postgres(site, f"{dump}\n{site.text(BACKUP_REFERENCE, 'Your own dumps')}")
     return database.replace("/ordain?", "/ordain_restored?")
 

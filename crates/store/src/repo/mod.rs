@@ -16,7 +16,7 @@ use std::borrow::Cow;
 pub use self::changes::{activity, journal_usage};
 pub use self::changes::{differences, history, journal, versions};
 pub use self::derived::{aliases, catalogs, delegations};
-pub use self::guards::{deposits, edge, identity, recovered_zones, recovery};
+pub use self::guards::{deposits, edge, identity, known_copy, recovered_zones, recovery};
 pub use self::guards::{fences, idempotency};
 #[cfg(feature = "testing")]
 pub use self::jobs::due_times;

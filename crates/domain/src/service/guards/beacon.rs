@@ -9,7 +9,6 @@
 
 use std::time::Duration;
 
-use crate::dns::host_port::HostPort;
 use crate::dns::name::Name;
 use crate::service::instances::verdict::MAX_MISSED_HEARTBEATS;
 use crate::service::problems::check::Check;
@@ -71,7 +70,7 @@ pub struct Own {
     pub is_restored: bool,
 }
 
-pub fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
+pub fn finding(at: &str, is_confirmed: bool) -> Finding {
     if !is_confirmed {
         let problem =
             format!("the mdns at {at} may belong to another running deployment, so this process is waiting");
@@ -80,10 +79,11 @@ pub fn finding(at: &HostPort, is_confirmed: bool) -> Finding {
     Finding::new(
         Check::Copy,
         format!(
-            "this database is a copy, and another running deployment serves its name servers from {at}, so this \
+            "this database is a copy, and another deployment has served its name servers from {at}, so this \
              process touches nothing"
         ),
-        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and restart this process; \
+        "to test a backup, use `ordain db drill`; to replace that deployment, stop it, and run \
+         `ordain db recover --replace-original`; \
          to run both, give the copy name servers and masters of its own with `ordain pool update`, and run \
          `ordain db detach`",
     )

@@ -12,6 +12,7 @@ use crate::driver::{Dialect, Tx};
 use crate::error::StoreError;
 use crate::repo::admin::statuses;
 use crate::repo::identity::{self, Identity};
+use crate::repo::known_copy;
 use crate::row::Row;
 use crate::value::args;
 
@@ -91,6 +92,7 @@ pub async fn detach(tx: &mut dyn Tx) -> Result<(), StoreError> {
     for sql in ["DELETE FROM deployment", "DELETE FROM former_sources", "DELETE FROM outbox"] {
         tx.run(sql, args![]).await?;
     }
+    known_copy::forget(tx).await?;
     // Such a fact would lead the copy back to the original's name servers.
     tx.run("DELETE FROM ledger WHERE is_pending AND kind = 'pools'", args![]).await?;
     ensure_id(tx).await

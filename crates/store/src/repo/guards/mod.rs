@@ -5,5 +5,6 @@ pub mod edge;
 pub mod fences;
 pub mod idempotency;
 pub mod identity;
+pub mod known_copy;
 pub mod recovered_zones;
 pub mod recovery;
