@@ -86,7 +86,7 @@ pub mod deployment {
     pub mod backups {
         pub use crate::deployment::backups::{
             KeyChoice, RestoreOptions, accept_empty, detach, drill, dump_postgres, export_copy,
-            record_backup, restore,
+            record_backup, restore, unpack,
         };
         pub use crate::deployment::deposit::backup::fetch_backup;
     }
@@ -131,7 +131,10 @@ pub mod deployment {
     }
 
     pub mod singleton {
-        pub use crate::deployment::singleton::{POOLS, SCHEMA, alone, arbiter, migrate};
+        pub use crate::deployment::singleton::{POOLS, SCHEMA, alone, arbiter};
+    }
+    pub mod upgrade {
+        pub use crate::deployment::upgrade::migrate;
     }
 
     pub mod status {

@@ -1,4 +1,4 @@
-//! `ordain db restore`, `db drill` and `db detach`.
+//! `ordain db restore`, `db drill`, `db unpack` and `db detach`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -51,6 +51,17 @@ pub(super) struct Drill {
     /// Afterwards, answer DNS queries at this loopback address until stopped.
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
+    #[command(flatten)]
+    from: Configured,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Unpack {
+    /// A backup of PostgreSQL, such as the one that an upgrade has saved.
+    file: PathBuf,
+    /// The target: postgresql://USER:PASSWORD@HOST/DATABASE.
+    #[arg(long, env = "ORDAIN_UNPACK_TO", hide_env_values = true, value_name = "URL")]
+    to: String,
     #[command(flatten)]
     from: Configured,
 }
@@ -129,6 +140,17 @@ impl Drill {
             }
             anyhow::ensure!(drill.problems() == 0, "the backup has problems: {}", drill.problems());
             Ok(())
+        })
+    }
+}
+
+impl Unpack {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let config = self.from.settings(Needs::DATABASE)?;
+        database_name::print_argument("target", &self.to);
+        super::run_in_system(async move {
+            let version = backups::unpack(&config, &self.file, &self.to).await?;
+            super::print_stdout(format_args!("unpacked, with schema version {version}\n"))
         })
     }
 }

@@ -32,6 +32,8 @@ pub(super) enum Db {
     Restore(backups::Restore),
     /// Prove a backup: load every zone and open every secret of it. No name server or broker is contacted.
     Drill(backups::Drill),
+    /// Write a backup of PostgreSQL into an empty database without migrating it, to revert an upgrade.
+    Unpack(backups::Unpack),
     /// Make a copy of the database a deployment of its own, so that it runs beside the original.
     Detach(backups::Detach),
     /// Show what the hosts have recovered or saved after the database went back, and apply or dismiss it.
@@ -95,6 +97,7 @@ impl Db {
             Self::Backup(backup) => backup.run(),
             Self::Restore(restore) => restore.run(),
             Self::Drill(drill) => drill.run(),
+            Self::Unpack(unpack) => unpack.run(),
             Self::Recover(recover) => recover.run(),
             Self::Detach(detach) => detach.run(),
             Self::ExportCopy(ExportCopy { directory, mut from }) => {

@@ -45,6 +45,7 @@ pub(crate) mod status;
 pub(crate) mod stored_pools;
 mod telemetry;
 mod token_floor;
+pub(crate) mod upgrade;
 pub(crate) mod verify;
 
 use std::net::SocketAddr;

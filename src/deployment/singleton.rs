@@ -21,7 +21,6 @@ use std::time::Duration;
 use coordinator::cluster::Remote;
 use coordinator::{Client, CoordError, Coordinator, Lease, LockName, Terms};
 use ordain_config::{CoordinatorKind, Settings};
-use ordain_store::Store;
 use tokio::time::Instant;
 
 use super::{StartError, cluster};
@@ -86,18 +85,6 @@ pub async fn alone<T, E: From<StartError>, W: Future<Output = Result<T, E>>>(
             }
         }
     }
-}
-
-/// Migrates the schema to this binary's version, fenced by the token of [`SCHEMA`] if given.
-///
-/// # Errors
-/// If the migration fails.
-pub async fn migrate(store: &Store, token: Option<u64>) -> Result<(), StartError> {
-    match token {
-        Some(token) => store.migrate_under(token).await?,
-        None => store.migrate().await?,
-    };
-    Ok(())
 }
 
 /// Acquires the lock. Returns `None` if the coordinator does not respond.

@@ -1,5 +1,5 @@
 //! The commands for a backup or a copy of the database: `ordain db backup`, `db restore`, `db drill`,
-//! `db detach`, `db accept-empty` and `db export-copy`.
+//! `db detach`, `db unpack`, `db accept-empty` and `db export-copy`.
 
 mod accept_empty;
 mod detach;
@@ -8,6 +8,7 @@ mod export_copy;
 mod ledger;
 mod record;
 mod restore;
+mod unpack;
 
 use std::fs::Permissions;
 use std::io;
@@ -28,6 +29,7 @@ pub use self::export_copy::export_copy;
 pub use self::record::{dump_postgres, record_backup};
 pub(super) use self::restore::report::{print_credentials, revoke_all};
 pub use self::restore::{KeyChoice, RestoreOptions, restore};
+pub use self::unpack::unpack;
 use super::{StartError, open_store};
 
 /// Receives the lines that a command prints.

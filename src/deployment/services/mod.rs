@@ -32,6 +32,7 @@ mod standby;
 mod start;
 mod tasks;
 mod update_limits;
+mod waiting_copy;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -62,7 +63,8 @@ use super::controls::Controls;
 use super::peers::Peers;
 use super::startup_retry::retry_with_backoff;
 use super::{
-    Dependencies, ServiceName, StartError, connect, former_defaults, pools, singleton, telemetry, token_floor,
+    Dependencies, ServiceName, StartError, connect, former_defaults, pools, singleton, telemetry,
+    token_floor, upgrade,
 };
 use crate::actors::central::repair::name_servers::NameServers;
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
@@ -298,8 +300,12 @@ impl Assembly {
             {
                 tracing::warn!("{warning}");
             }
-            let migrated =
-                self.with_lock(&singleton::SCHEMA, |token| singleton::migrate(&store, token)).await;
+            let log = |backup| match backup {
+                Ok(text) => tracing::info!("{text}"),
+                Err(text) => tracing::error!("{text}"),
+            };
+            let migrate = |token| upgrade::migrate(&self.config, &store, token, log);
+            let migrated = self.with_lock(&singleton::SCHEMA, migrate).await;
             let replica = self.state.lock().replica.clone();
             token_floor::raise_if_fenced(replica, &store, migrated).await
         })

@@ -24,6 +24,12 @@ const ZONES_WITH_SELECTED_KEY: &str = "SELECT z.name FROM zone_master_keys m JOI
 /// No route shows that a zone was once delegated here, which keeps its problem through the next check.
 const LOST_ZONES: &str = "SELECT COUNT(*) FROM parent_verdicts WHERE was_here AND state = 'elsewhere'";
 
+const EXTENT: &str = "SELECT MAX(version), (SELECT COUNT(*) FROM recordsets) FROM refinery_schema_history";
+
+fn extent(row: &rusqlite::Row<'_>) -> rusqlite::Result<(i32, i64)> {
+    Ok((row.get(0)?, row.get(1)?))
+}
+
 for_each_release!(sqlite_folder_opens_with_all_its_content);
 
 async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
@@ -32,11 +38,16 @@ async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
     let file = folder.path().join("ordain.db");
     let upgraded =
         Upgraded::new(release, folder.path(), "sqlite.jsonl", &format!("sqlite:{}", file.display()));
+    let before = rusqlite::Connection::open(&file).unwrap().query_row(EXTENT, [], extent).unwrap();
     let reserved = coordinator::last_token(&folder.path().join("coordinator/tokens")).unwrap().unwrap();
     assert!(reserved.as_i64() >= upgraded.greatest_released_fence());
 
     upgraded.assert_recorded_answers().await;
     upgraded.assert_work_continues("").await;
+
+    let saved =
+        rusqlite::Connection::open(folder.path().join(format!("ordain-before-upgrade-v{}.db", before.0)));
+    assert_eq!(saved.unwrap().query_row(EXTENT, [], extent), Ok(before));
 
     let database = rusqlite::Connection::open(file).unwrap();
     let fence: i64 = database.query_row(GREATEST_FENCE, [], |row| row.get(0)).unwrap();
@@ -57,6 +68,18 @@ async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
     }
 }
 
+async fn assert_saved_database_unpacks(folder: &std::path::Path, before: (i32, i64)) {
+    let file = folder.join(format!("coordinator/ordain-before-upgrade-v{}.db", before.0));
+    let url = Postgres::shared().database().await;
+    let unpack = || crate::support::server::run(&["db", "unpack", file.to_str().unwrap(), "--to", &url]);
+    unpack().unwrap();
+    assert!(unpack().unwrap_err().contains("the target has tables"));
+    let (database, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
+    tokio::spawn(connection);
+    let unpacked = database.query_one(EXTENT, &[]).await.unwrap();
+    assert_eq!((unpacked.get(0), unpacked.get(1)), before);
+}
+
 for_each_release!(postgres_dump_and_raft_folder_open_with_all_their_content);
 
 async fn postgres_dump_and_raft_folder_open_with_all_their_content(version: &'static str) {
@@ -74,8 +97,10 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content(version: &'st
     }
     let folder = release.unpack("raft.tar.gz");
     let upgraded = Upgraded::new(release, folder.path(), "postgres.jsonl", &url);
+    let before = database.query_one(EXTENT, &[]).await.unwrap();
 
     upgraded.assert_recorded_answers().await;
+    assert_saved_database_unpacks(folder.path(), (before.get(0), before.get(1))).await;
     // The killed producer's lease outlasts this test: its shards are free only if the file `seats` is read.
     let listen = free_port();
     let raft = format!(

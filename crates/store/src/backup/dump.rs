@@ -107,7 +107,7 @@ impl Writer {
 #[derive(Debug)]
 pub struct Dump {
     file: Connection,
-    pub(crate) version: u32,
+    pub version: u32,
     pub database_id: Option<String>,
     tables: Vec<Table>,
 }

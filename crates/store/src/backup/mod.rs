@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A backup is one snapshot in one file, which only its owner can read. Taking it does not block writers.
-//! - It appears under its name only once it is complete and durable, and never replaces a file.
+//! - It appears under its name only once it is complete and durable.
 //! - A copy of SQLite is marked as a backup, so that central notices when it is restored.
 
 pub(crate) mod dump;
@@ -16,7 +16,7 @@ use std::time::Duration;
 use ordain_domain::service::problems::alarm::lacks_room_for_backup;
 use ordain_runtime::system::disk_space;
 use rusqlite::{Connection, OpenFlags};
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, PersistError};
 use thiserror::Error;
 
 pub use self::dump::Dump;
@@ -138,9 +138,18 @@ impl Draft {
 
     /// Names the backup `file`, in the draft's folder. Blocks until it is durable.
     pub fn finish(self, file: &Path) -> io::Result<()> {
+        self.name(|draft| draft.persist_noclobber(file))
+    }
+
+    /// Like [`Self::finish`], but takes the place of any file of that name.
+    pub fn replace(self, file: &Path) -> io::Result<()> {
+        self.name(|draft| draft.persist(file))
+    }
+
+    fn name(self, persist: impl FnOnce(NamedTempFile) -> Result<File, PersistError>) -> io::Result<()> {
         let folder = self.path().parent().map(PathBuf::from).unwrap_or_default();
         self.file.as_file().sync_all()?;
-        self.file.persist_noclobber(file)?;
+        persist(self.file)?;
         File::open(folder)?.sync_all()
     }
 }

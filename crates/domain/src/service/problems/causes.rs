@@ -89,7 +89,7 @@ pub fn old_schema(found: u32, wanted: u32) -> Finding {
     Finding::new(
         Check::Database,
         format!("cannot read the database: its schema version is {found}, but this release needs {wanted}"),
-        "back up the database, and then restart Ordain (central first) with this release, which migrates it; with \
+        "restart Ordain (central first) with this release, which saves and migrates it; with \
          [database] migrate = false, run `ordain db migrate`",
     )
 }

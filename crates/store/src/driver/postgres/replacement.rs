@@ -111,6 +111,13 @@ impl Replacement {
 
     /// Loads the backup, and migrates it to this release. Returns a store of it.
     pub async fn load(&self, dump: &Dump) -> Result<&Store, BackupFailure> {
+        self.load_unchanged(dump).await?;
+        self.store.migrate().await?;
+        Ok(&self.store)
+    }
+
+    /// Loads the backup with its own schema, in place of [`Self::load`].
+    pub async fn load_unchanged(&self, dump: &Dump) -> Result<(), BackupFailure> {
         let mut loader = postgres_of(&self.store)?.session().await?;
         migrate::postgres_up_to(&mut loader.client, dump.version).await?;
         loader.run("BEGIN").await?;
@@ -132,9 +139,7 @@ impl Replacement {
         }
         loader.run(&Vec::from_iter(column(1)).join("; ")).await?;
         loader.run(&loader.texts(SEQUENCE_STEPS, &[]).await?.join("; ")).await?;
-        loader.run("COMMIT").await?;
-        self.store.migrate().await?;
-        Ok(&self.store)
+        Ok(loader.run("COMMIT").await?)
     }
 
     /// Makes all writers of the present tables wait until the end. Readers go on.
