@@ -82,6 +82,8 @@ pub struct Settings {
     pub state_folder: StateFolder,
     /// Designate's `[DEFAULT] state_path`, if the binary has read Designate's files. No key sets it.
     pub designate_state_path: Option<PathBuf>,
+    /// The resolvers of the operating system, which `ordain serve` reads. No key sets them.
+    pub system_resolvers: Vec<std::net::SocketAddr>,
     /// What other processes compare with their own configuration.
     pub written: Written,
 }
@@ -160,6 +162,7 @@ impl Settings {
             is_for_testing: false,
             state_folder: StateFolder::OfCoordinator,
             designate_state_path: None,
+            system_resolvers: Vec::new(),
             // Last, because it needs all keys.
             written: Written::new(root.lines(), lacks_strategy),
         }

@@ -154,7 +154,7 @@ impl CentralService {
 
     /// The verdict for a zone whose parent is not asked.
     fn verdict_without_lookup(&self, zone: &Name) -> Option<Verdict> {
-        if !self.parents.lookups.has_resolvers() {
+        if !self.parents.lookups.are_configured() {
             return Some(Verdict::off());
         }
         parent::is_private(zone).then(Verdict::private)

@@ -81,7 +81,7 @@ pub struct Stored {
 }
 
 /// True for a name of RFC 2606, which no user can have delegated on the internet.
-fn is_reserved(zone: &Name) -> bool {
+pub fn is_reserved(zone: &Name) -> bool {
     let key = zone.key();
     let labels = Vec::from_iter(key.rsplit_terminator('.'));
     matches!(labels.as_slice(), ["example", ..] | ["com" | "net" | "org", "example", ..])

@@ -16,7 +16,7 @@ use std::time::Duration;
 use ordain_config::Settings;
 use ordain_domain::dns::host_port::HostPort;
 use ordain_domain::dns::name::Name;
-use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::parent::key_check::{Answer, is_reserved};
 use ordain_domain::zone::parent::{self, Parent};
 use ordain_runtime::sync::fair_limit::{FairLimit, Limits, Permit};
 use tokio::time::Instant;
@@ -39,26 +39,34 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone)]
 pub(crate) struct ParentLookups {
     resolvers: Vec<HostPort>,
+    /// The resolvers are the system's, because none are configured. They then guard only the removal of keys, and their
+    /// silence stops nothing, because the site may have no access to the internet.
+    are_assumed: bool,
     turns: FairLimit,
 }
 
 impl ParentLookups {
-    pub(crate) fn new(Settings { delegation, dnssec, .. }: &Settings) -> Self {
-        let resolvers =
-            if delegation.resolvers.is_empty() { &dnssec.resolvers } else { &delegation.resolvers };
+    pub(crate) fn new(Settings { delegation, dnssec, system_resolvers, .. }: &Settings) -> Self {
+        let configured = [&delegation.resolvers, &dnssec.resolvers].into_iter().find(|list| !list.is_empty());
+        let resolvers = configured.unwrap_or(system_resolvers).iter();
         Self {
-            resolvers: resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port())).collect(),
+            resolvers: resolvers.map(|at| HostPort::new(at.ip().to_string(), at.port())).collect(),
+            are_assumed: configured.is_none(),
             turns: FairLimit::with_reserve(LIMITS),
         }
     }
 
-    pub(crate) fn has_resolvers(&self) -> bool {
+    pub(crate) const fn are_configured(&self) -> bool {
+        !self.are_assumed
+    }
+
+    pub(crate) const fn has_resolvers(&self) -> bool {
         !self.resolvers.is_empty()
     }
 
-    /// Whether the parent of this zone is asked.
+    /// Whether the parent of this zone is asked before a key leaves it.
     pub(crate) fn covers(&self, zone: &Name) -> bool {
-        self.has_resolvers() && !parent::is_private(zone)
+        self.has_resolvers() && !parent::is_private(zone) && (self.are_configured() || !is_reserved(zone))
     }
 }
 
@@ -96,7 +104,28 @@ impl CentralService {
     ) -> Result<Answer, Fault> {
         if force {
             return Ok(Answer::Forced);
-        } else if !self.parents.lookups.covers(zone) {
+        } else if !self.parents.lookups.are_configured() {
+            return Ok(Answer::NotAsked);
+        }
+        self.ask_in_turn(permit, cx, zone, limit).await
+    }
+
+    /// Like [`Self::ask_parent`], for a step that removes a key. It needs no configured resolvers.
+    pub(super) async fn ask_before_removal(&self, cx: &Cx, zone: &Name) -> Result<Answer, Fault> {
+        Ok(match self.ask_in_turn(&mut None, cx, zone, MAX_WAIT).await? {
+            Answer::Unknown(_) if !self.parents.lookups.are_configured() => Answer::NotAsked,
+            answer => answer,
+        })
+    }
+
+    async fn ask_in_turn(
+        &self,
+        permit: &mut Option<Permit>,
+        cx: &Cx,
+        zone: &Name,
+        limit: Duration,
+    ) -> Result<Answer, Fault> {
+        if !self.parents.lookups.covers(zone) {
             return Ok(Answer::NotAsked);
         }
         // Each wait leaves the request time for its transaction.
@@ -131,5 +160,32 @@ impl CentralService {
             |fault| Err(format!("the request to a worker failed ({})", fault.kind)),
             Open::into_inner,
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resolvers_of_the_system_cover_only_real_domains() {
+        let resolver = vec!["127.0.0.1:9".parse().unwrap()];
+        for (configured, of_system, zone, expected) in [
+            (false, false, "shop.org.", false),
+            (false, true, "shop.org.", true),
+            (false, true, "example.org.", false),
+            (false, true, "shop.test.", false),
+            (true, true, "example.org.", true),
+        ] {
+            let mut settings = Settings::default();
+            settings.delegation.resolvers = if configured { resolver.clone() } else { Vec::new() };
+            settings.system_resolvers = if of_system { resolver.clone() } else { Vec::new() };
+            let lookups = ParentLookups::new(&settings);
+            assert_eq!(
+                (lookups.covers(&Name::parse(zone).unwrap()), lookups.are_configured()),
+                (expected, configured),
+                "{zone}"
+            );
+        }
     }
 }

@@ -7,9 +7,13 @@ use ordain_domain::dns::host_port::HostPort;
 
 const FILE: &str = "/etc/resolv.conf";
 
-/// Warns if there are none.
 pub(super) fn of_system() -> Vec<SocketAddr> {
-    let found = parse(&crate::cli::read_text(Path::new(FILE)).unwrap_or_default());
+    parse(&crate::cli::read_text(Path::new(FILE)).unwrap_or_default())
+}
+
+/// Like [`of_system`], and warns if there are none.
+pub(super) fn for_new_server() -> Vec<SocketAddr> {
+    let found = of_system();
     if found.is_empty() {
         crate::cli::warn(format_args!(
             "{FILE} names no usable resolver, so imports do not look for DS records; set [delegation] resolvers"
