@@ -52,7 +52,7 @@ impl Dev {
                 return Ok(());
             };
             self.print_greeting(&deployment, has_console);
-            run_until_stopped(deployment, signals).await
+            run_until_stopped(deployment, signals, None).await
         })
     }
 

@@ -11,6 +11,7 @@ mod cluster;
 mod config;
 mod config_file;
 mod configured;
+mod daily_backups;
 mod database_name;
 mod db;
 mod db_backup;
@@ -31,6 +32,7 @@ mod migration;
 mod notify;
 mod policy;
 mod pool;
+mod resolvers;
 mod serve;
 mod service;
 mod sink;
@@ -52,7 +54,7 @@ use clap::{Parser, Subcommand};
 use futures::future::LocalBoxFuture;
 use ordain::deployment::StartError;
 use ordain::internal::deployment::doctor::UnreadableFiles;
-use ordain::internal::deployment::{former_defaults, singleton};
+use ordain::internal::deployment::{former_defaults, singleton, upgrade};
 use ordain_config::Settings;
 use ordain_config::load::ConfigError;
 use ordain_domain::dns::zonefile::decode;
@@ -210,7 +212,9 @@ async fn prepare(config: &Settings, store: &Store) -> Result<(), StartError> {
 /// Like [`migrate`], unless zones would go offline after it.
 async fn upgrade(settings: &Settings, store: &Store) -> Result<(), StartError> {
     former_defaults::check_before_migration(settings, None, store).await?.iter().for_each(warn);
-    migrate(settings, store).await
+    let mut settings = settings.clone();
+    state_folder::find(&mut settings);
+    migrate(&settings, store).await
 }
 
 /// Migrates an outdated schema under the cluster's schema lock.
@@ -219,7 +223,11 @@ async fn migrate(config: &Settings, store: &Store) -> Result<(), StartError> {
         return Ok(store.expect_schema().await?);
     }
     let (arbiter, ttl) = (singleton::arbiter(config).await?, config.coordinator.lease_ttl);
-    let migrate = |token| singleton::migrate(store, token);
+    let print = |backup| match backup {
+        Ok(text) => print_stderr(Level::INFO, &format!("ordain: {text}")),
+        Err(text) => warn(text),
+    };
+    let migrate = |token| upgrade::migrate(config, store, token, print);
     singleton::alone(arbiter.as_deref(), &singleton::SCHEMA, ttl, migrate).await
 }
 

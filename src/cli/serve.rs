@@ -8,6 +8,7 @@ use ordain::deployment::{Dependencies, Deployment, ServiceName, Services, SinkOp
 use ordain::internal::deployment::check_files;
 use ordain_config::{Settings, TransportKind};
 
+use super::daily_backups::DailyBackups;
 use super::designate::LogOptions;
 use super::stop::{SignalAction, Signals};
 use super::{Configured, notify};
@@ -49,6 +50,7 @@ impl Serve {
         let all = self.services.is_empty();
         let names: Vec<ServiceName> = if all { ServiceName::WITHOUT_SINK.to_vec() } else { self.services };
         let (mut settings, warnings) = self.from.of_services(&names)?;
+        settings.system_resolvers = super::resolvers::of_system();
         self.log.apply(&mut settings.log);
         let program = self.program.as_deref().unwrap_or("ordain");
         let _logging = super::logging::start(&settings, program)?;
@@ -59,7 +61,9 @@ impl Serve {
             tracing::warn!(warning, "Designate option not applied as written");
         }
         let has_file = settings.log.path(program).is_some();
-        Self::launch(settings, &names, all).inspect_err(|error| {
+        let backups = DailyBackups::of_image(&settings, self.from.toml_file());
+        let backups = backups.filter(|_| names.contains(&ServiceName::Central));
+        Self::launch(settings, &names, all, backups).inspect_err(|error| {
             // The caller prints it to standard error only.
             if has_file {
                 tracing::error!(error = super::format_error_chain(error), "exiting after an error");
@@ -67,7 +71,12 @@ impl Serve {
         })
     }
 
-    fn launch(mut settings: Settings, names: &[ServiceName], all: bool) -> anyhow::Result<()> {
+    fn launch(
+        mut settings: Settings,
+        names: &[ServiceName],
+        all: bool,
+        backups: Option<DailyBackups>,
+    ) -> anyhow::Result<()> {
         check_files(&settings).map_err(super::InvalidConfigFile)?;
         let mut services = Services::of(names);
         if names.contains(&ServiceName::Sink) || (all && !settings.sink.handlers.is_empty()) {
@@ -91,7 +100,7 @@ impl Serve {
                 }
                 None => {}
             }
-            run_until_stopped(deployment, signals).await
+            run_until_stopped(deployment, signals, backups).await
         })
     }
 }
@@ -124,6 +133,7 @@ fn isolation(transport: TransportKind, services: &[ServiceName]) -> Option<Isola
 pub(super) async fn run_until_stopped(
     mut deployment: Deployment,
     mut signals: Signals,
+    mut backups: Option<DailyBackups>,
 ) -> anyhow::Result<()> {
     let mut ready = false;
     let outcome = loop {
@@ -136,6 +146,10 @@ pub(super) async fn run_until_stopped(
                 let (api, dns) = (deployment.api_address(), deployment.dns_address());
                 tracing::info!(?api, ?dns, "ready");
                 notify::ready();
+                // A process that waits for its database must not back that up.
+                if let Some(backups) = backups.take() {
+                    std::thread::spawn(|| backups.run());
+                }
                 continue;
             }
             () = tokio::time::sleep(STATUS_INTERVAL), if !ready => {

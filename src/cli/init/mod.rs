@@ -19,7 +19,6 @@ mod pool_editor;
 mod rebuild;
 mod remove;
 mod remove_server;
-mod resolvers;
 mod summary;
 mod systemd;
 mod templates;
@@ -47,6 +46,7 @@ pub(super) use self::name_server::from_here;
 use self::name_server::{LocalAddresses, NameServer};
 pub(super) use self::remove_server::RemoveServer;
 use super::config_file::ConfigFile;
+use super::default_files;
 
 const PACKAGE_CONFIG: &str = "/etc/ordain/ordain.toml";
 const API_PORT: u16 = 9001;
@@ -147,7 +147,7 @@ struct Setup {
     tls: Option<(PathBuf, PathBuf)>,
     local: LocalAddresses,
     resolvers: Vec<SocketAddr>,
-    has_backup_timer: bool,
+    has_daily_backups: bool,
 }
 
 impl Init {
@@ -172,7 +172,7 @@ impl Init {
         } else if self.from_second_server {
             rebuild::from_second_server(&self)?
         } else {
-            let setup = self.to_setup(self.name_servers()?, has_backup_timer)?;
+            let setup = self.to_setup(self.name_servers()?, has_backup_timer || default_files::is_image())?;
             listeners::check(&setup.dns, &[("--api", setup.api), ("--health", setup.health)])?;
             setup.write()?
         };
@@ -218,7 +218,7 @@ impl Init {
     }
 
     /// The first of `servers` is this host.
-    fn to_setup(&self, servers: Vec<NameServer>, has_backup_timer: bool) -> anyhow::Result<Setup> {
+    fn to_setup(&self, servers: Vec<NameServer>, has_daily_backups: bool) -> anyhow::Result<Setup> {
         let primary = self.secondary_of;
         name_server::expect_distinct(&servers)?;
         ensure!(primary.is_none() || servers.len() == 1, "--secondary-of takes one --ns, which is this host");
@@ -246,7 +246,7 @@ impl Init {
         let api = api.unwrap_or(SocketAddr::from(([127, 0, 0, 1], API_PORT)));
         let health = self.health.unwrap_or(SocketAddr::from(([127, 0, 0, 1], HEALTH_PORT)));
         let resolvers = if self.resolvers.is_empty() && primary.is_none() {
-            resolvers::of_system()
+            super::resolvers::for_new_server()
         } else {
             self.resolvers.clone()
         };
@@ -262,7 +262,7 @@ impl Init {
             tls,
             local,
             resolvers,
-            has_backup_timer,
+            has_daily_backups,
         })
     }
 }

@@ -73,10 +73,8 @@ pub(super) fn config(setup: &Setup) -> String {
     let state = quoted(setup.data_dir.join("coordinator").display());
     let nsid = quoted(String::from_iter(setup.own.host().chars().take(MAX_NSID_LENGTH)));
     let pools = quoted(setup.pool_file().display());
-    let backup = match setup.has_backup_timer {
-        true => {
-            "[backup]\n# ordain-db-backup.timer makes one a day. An older one is a finding.\nmax_age = \"2d\"\n\n"
-        }
+    let backup = match setup.has_daily_backups {
+        true => "[backup]\n# One is made each day. An older one is a finding.\nmax_age = \"2d\"\n\n",
         false => "",
     };
     format!(

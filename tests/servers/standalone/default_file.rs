@@ -221,3 +221,29 @@ fn image_uses_its_own_file_until_init_has_run() {
     let (code, text) = run(folder, &[IMAGE], "serve");
     assert!(code == 2 && text.contains("line 1"), "{text}");
 }
+
+#[test]
+fn image_makes_one_backup_a_day() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    init(folder, &[IMAGE]);
+    assert!(succeeds(folder, &[IMAGE], "config show").contains("\nmax_age = \"2d"));
+    let daily = folder.join("data/backups/daily");
+    let backups = || Vec::from_iter(daily.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+    for count in 1..=2 {
+        let log = folder.join("log");
+        let mut command = Command::new(program());
+        command.arg("serve").current_dir(folder).env_clear().env(IMAGE.0, IMAGE.1);
+        command.env("ORDAIN_INIT_CONFIG", "etc/ordain.toml").stderr(std::fs::File::create(&log).unwrap());
+        let mut server = command.spawn().unwrap();
+        until("the backup", || std::fs::read_to_string(&log).unwrap().contains("the daily backup"));
+        server.kill().unwrap();
+        server.wait().unwrap();
+        assert_eq!(backups().len(), count, "{}", std::fs::read_to_string(&log).unwrap());
+        let yesterday = std::time::SystemTime::now() - std::time::Duration::from_hours(25);
+        for file in backups() {
+            succeeds(folder, &[IMAGE], &format!("db drill {}", file.display()));
+            std::fs::File::open(file).unwrap().set_modified(yesterday).unwrap();
+        }
+    }
+}
