@@ -160,10 +160,10 @@ def name_server(operator: Operator) -> None:
 
     def join() -> None:
         operator.follow("ns3", SERVERS, "Return a name server", 2)
-        operator.change_pool(r"(?s)(  targets:.*)", rf"{server}\1{target}")
+        operator.follow(CENTRAL, SERVERS, "Add a name server")
+        operator.change_pool(r"(?s)(  nameservers:.*?)(  targets:.*)", rf"{name}\1{server}\2{target}")
         load.await_propagation("ns3")
-        operator.follow(CENTRAL, SERVERS, "Add a name server", prints=r"^198\.51\.100\.3$")
-        operator.change_pool("(?=  nameservers:)", name)
+        until(lambda: operator.follow(CENTRAL, SERVERS, "Add a name server", 2, prints=r"^ns3\.example\.net\.$"))
         operator.check()
 
     def leave() -> None:

@@ -1,7 +1,7 @@
 //! Name servers that are in a pool, and enter its NS records only once they serve all zones.
 //!
 //! A pool file marks such a server with an attribute that has its name and the address at which it is polled, such as
-//! `ns_joining_1: "ns4.example.org. 198.51.100.4"`. A change that adds as many names as servers needs no mark.
+//! `ns_joining_1: "ns4.example.org. 198.51.100.4"`. A change that adds names together with servers needs no mark.
 //!
 //! Invariant: a stored pool has the attribute exactly while it lacks the server's NS record. So a file may keep the
 //! attribute, and applying that file again changes nothing.
@@ -54,7 +54,8 @@ pub fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
     declared
 }
 
-/// Pairs the new names with the new servers, in their order. If no present server stays, none can answer meanwhile.
+/// Pairs the new names with the new servers, in their order, and any further names with the last. If no present
+/// server stays, none can answer meanwhile.
 fn mark_new_servers(declared: &mut Pool, stored: &Pool) {
     let is_polled = |server: &&Nameserver| stored.nameservers.iter().any(|old| old.at == server.at);
     if !declared.ns_records.iter().any(|record| has_record(stored, &record.hostname))
@@ -69,10 +70,13 @@ fn mark_new_servers(declared: &mut Pool, stored: &Pool) {
     names.retain(|name| !has_record(stored, name) && !marked.iter().any(|(other, _)| other == *name));
     let mut added = Vec::from_iter(declared.nameservers.iter().filter(|server| !is_polled(server)));
     added.retain(|server| !marked.iter().any(|(_, other)| other.at == server.at));
-    if names.len() == added.len() {
+    if let Some(last) = added.last().copied() {
         let keys = (1_u32..).map(|number| format!("{OWN_PREFIX}{number}"));
         let keys = keys.filter(|key| !declared.attributes.contains_key(key));
-        let values = names.iter().zip(added).map(|(name, server)| format!("{name} {}", server.at));
+        let values = names
+            .iter()
+            .zip(added.into_iter().chain(std::iter::repeat(last)))
+            .map(|(name, server)| format!("{name} {}", server.at));
         let marks = Vec::from_iter(keys.zip(values));
         declared.attributes.extend(marks);
     }
@@ -144,6 +148,15 @@ mod tests {
         admit(&mut admitted, &Name::parse("ns2.example.org.").unwrap());
         for (case, file, stored, expected) in [
             ("joins", with(2, false), &one, (1, 1)),
+            (
+                "is polled twice",
+                Pool {
+                    ns_records: with(2, false).ns_records,
+                    ..pool("native", &["192.0.2.1", "192.0.2.2", "2001:db8::2"])
+                },
+                &one,
+                (1, 1),
+            ),
             ("still waits", with(2, false), &waiting, (1, 1)),
             ("was admitted", with(2, false), &admitted, (2, 0)),
             ("leaves while it waits", one.clone(), &waiting, (1, 0)),
