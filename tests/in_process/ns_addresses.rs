@@ -336,8 +336,9 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         assert_eq!(rusqlite::Connection::open(&database).unwrap().execute(sql, [state]).unwrap(), 1);
     };
     run(async {
-        let url = format!("database.url = 'sqlite:{}'", database.display());
-        let world = World::start(Spec::all_in_one().nameservers(1).with_toml(&url)?).await?;
+        let toml =
+            format!("database.url = 'sqlite:{}'\ndelegation.resolvers = ['127.0.0.1:9']", database.display());
+        let world = World::start(Spec::all_in_one().nameservers(1).with_toml(&toml)?).await?;
         set_pool(&world, &[NS1]).await?;
         let api = world.api();
         let zone = &api.create_zone("example.org.").await?.id;

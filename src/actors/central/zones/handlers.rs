@@ -121,6 +121,10 @@ impl Handle<DeleteZone> for CentralService {
                         return Err(refusals::catalog_is_read_only().into());
                     }
                     self.allow_zone(cx, Rule::DeleteZone, &zone)?;
+                    // Without resolvers, an outdated verdict on the delegation could never be corrected.
+                    if self.parents.lookups.are_configured() {
+                        writes::check_not_needed(tx, &zone).await?;
+                    }
                     let now = self.clock.now();
                     let deleting = writes::delete(tx, zone.clone(), cx.caller.flags, now).await?;
                     writes::mark_deletion(tx, &zone, now, &author(cx)).await?;

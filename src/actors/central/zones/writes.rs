@@ -49,7 +49,7 @@ pub(crate) async fn update(
     Ok(zone)
 }
 
-/// Rejects deleting a zone that has subzones, shares or the name of a name server. With `delete_shares`, removes the shares instead.
+/// Rejects deleting a zone that has subzones or shares. With `delete_shares`, removes the shares instead.
 pub(crate) async fn check_deletable(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -63,6 +63,11 @@ pub(crate) async fn check_deletable(
     if zones::children_count(tx, zone.id).await? > 0 {
         return Err(refusals::zone_has_sub_zone().into());
     }
+    Ok(())
+}
+
+/// Rejects deleting the zone in which resolvers find the name servers of other zones.
+pub(super) async fn check_not_needed(tx: &mut dyn Tx, zone: &Zone) -> Result<(), CentralError> {
     if let Some(name) = ns_addresses::needed_name(tx, zone).await? {
         return Err(refusals::bad_request(&format!(
             "The zone has the address of the name server {name}, without which resolvers would lose all other zones. \
