@@ -8,16 +8,21 @@ use std::process::Command;
 use std::time::Duration;
 
 use ordain_config::{DatabaseUrl, Settings};
+use ordain_runtime::system::disk_space;
 
 use super::default_files;
 
 const INTERVAL: Duration = Duration::from_hours(24);
 /// Also the pause after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_hours(1);
+const MAX_BACKUPS: u64 = 14;
+/// The backups take at most a quarter of the volume, so that they leave the database room to grow.
+const DISK_SHARE: u64 = 4;
 
 #[derive(Debug)]
 pub(super) struct DailyBackups {
     config_file: PathBuf,
+    database: PathBuf,
     folder: PathBuf,
 }
 
@@ -25,8 +30,11 @@ impl DailyBackups {
     /// `None` outside the image, on PostgreSQL, and if another program makes the backups.
     pub(super) fn of_image(settings: &Settings, config_file: Option<PathBuf>) -> Option<Self> {
         let DatabaseUrl::SqliteFile(database) = &settings.database.url else { return None };
-        let backups =
-            Self { config_file: config_file?, folder: database.with_file_name("backups").join("daily") };
+        let backups = Self {
+            config_file: config_file?,
+            database: database.clone(),
+            folder: database.with_file_name("backups").join("daily"),
+        };
         (default_files::is_image() && !settings.backup.external).then_some(backups)
     }
 
@@ -45,7 +53,15 @@ impl DailyBackups {
     /// Runs the command of the package's timer, in a process of its own, because it prints.
     fn back_up(&self) -> io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.args(["db", "backup", "--keep", "14", "--archive", "--config"]);
+        let fitting = disk_space(&self.database)?.total / DISK_SHARE / self.database.metadata()?.len().max(1);
+        command.args([
+            "db",
+            "backup",
+            "--keep",
+            &fitting.clamp(1, MAX_BACKUPS).to_string(),
+            "--archive",
+            "--config",
+        ]);
         let output = command.arg(&self.config_file).arg(&self.folder).output()?;
         if !output.status.success() {
             return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()));

@@ -167,12 +167,13 @@ impl Init {
         self.expect_new_server()?;
         // A second server holds only copies.
         let has_backup_timer = self.has_backup_timer() && self.secondary_of.is_none();
+        let is_first_in_image = default_files::is_image() && self.secondary_of.is_none();
         let mut summary = if let Some(backup) = &self.from_backup {
             rebuild::from_file(&self, backup)?
         } else if self.from_second_server {
             rebuild::from_second_server(&self)?
         } else {
-            let setup = self.to_setup(self.name_servers()?, has_backup_timer || default_files::is_image())?;
+            let setup = self.to_setup(self.name_servers()?, has_backup_timer || is_first_in_image)?;
             listeners::check(&setup.dns, &[("--api", setup.api), ("--health", setup.health)])?;
             setup.write()?
         };
