@@ -94,6 +94,14 @@ impl Database {
         (self.version(), self.value(numbers), self.schema())
     }
 
+    /// Makes the WAL longer than the backup that precedes a migration, so that a limit on files hits the migration.
+    fn pad_wal(&self) {
+        self.execute(
+            "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA wal_autocheckpoint = 0; \
+             CREATE TABLE padding AS SELECT zeroblob(1500000); DROP TABLE padding",
+        );
+    }
+
     fn wal_size(&self) -> u64 {
         self.0.path().join("ordain.db-wal").metadata().unwrap().len()
     }
@@ -144,6 +152,7 @@ impl Database {
     /// Kills the migration of a copy at each of `kills` positions, from its first byte in the WAL to its last. Each copy
     /// must be unchanged, and then start.
     pub(crate) fn assert_survives_kills(&self, kills: u64) {
+        self.pad_wal();
         let (migrated, end) = self.migrated_copy();
         let (first, last, expected) = (self.wal_size() + 1, end - 1, migrated.summary());
         for kill in 0..kills {
