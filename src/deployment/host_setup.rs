@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use ordain_config::Settings;
 use ordain_runtime::clock::Clock;
-use ordain_store::Store;
 use ordain_store::driver::postgres_url;
 use ordain_store::key_check::{self, Role};
 use ordain_store::repo::admin::deployment;
 use ordain_store::rights::ServerVersion;
+use ordain_store::{Store, StoreError};
 
 use super::comparison::own_user;
 use super::services::raft_refusals::refusal;
@@ -69,7 +69,13 @@ pub async fn deployment_id(settings: &Settings) -> anyhow::Result<String> {
     let is_empty =
         || format!("{} is empty, so it is not the cluster's database", own_user(settings).location);
     schema.with_context(is_empty)?;
-    store.expect_schema().await.context("the cluster runs another release than this one")?;
+    // The error's own advice, to migrate, would upgrade the schema under the running hosts.
+    match store.expect_schema().await {
+        Err(StoreError::Behind { .. } | StoreError::Ahead { .. }) => {
+            bail!("the cluster runs another release than this one; install the cluster's release here")
+        }
+        checked => checked?,
+    }
     let (id, _) = store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
     id.with_context(is_empty)
 }

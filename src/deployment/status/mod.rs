@@ -80,6 +80,7 @@ pub(super) async fn within_time_limit<T>(
             Some(&StoreError::Behind { found, wanted }) => {
                 return Err(causes::old_schema(found, wanted));
             }
+            Some(&StoreError::Ahead { found, wanted }) => return Err(causes::newer_schema(found, wanted)),
             _ => format!("{error:#}"),
         },
         Err(_elapsed) => format!("the database gave no answer within {} s", TIME_LIMIT.as_secs()),
@@ -183,6 +184,7 @@ mod tests {
         let unavailable = |reason: &str| StoreError::Unavailable { reason: reason.into() };
         for (error, fix) in [
             (StoreError::Behind { found: 31, wanted: 32 }, "restart Ordain (central first)"),
+            (StoreError::Ahead { found: 33, wanted: 32 }, "upgrade this host"),
             (StoreError::Behind { found: 0, wanted: 32 }, "[database] url"),
             (StoreError::Behind { found: 0, wanted: 32 }, "restore a backup"),
             (unavailable("connection refused"), "start or repair the database"),

@@ -94,6 +94,16 @@ pub fn old_schema(found: u32, wanted: u32) -> Finding {
     )
 }
 
+pub fn newer_schema(found: u32, wanted: u32) -> Finding {
+    Finding::new(
+        Check::Database,
+        format!(
+            "cannot read the database: a later release has migrated its schema from version {wanted} to {found}"
+        ),
+        "upgrade this host too",
+    )
+}
+
 /// The finding for a request for the problems that has failed with this type of error.
 pub fn failed_request(kind: &str, problem: String) -> Finding {
     let ask_there = "run `ordain status` on the server, or on a host of central, which shows the cause";
