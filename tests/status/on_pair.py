@@ -362,7 +362,6 @@ def copy_beside_original(site: Pair) -> Steps:
     )
     site.admin(fix.command("ordain pool update"))
     site.admin(fix.command("ordain db detach"))
-    fix.says("restart")
     site.restart("copy")
     yield
     site.stop("copy")

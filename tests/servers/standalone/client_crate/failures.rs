@@ -111,9 +111,7 @@ async fn later_refusal_does_not_hide_a_write() {
 
 #[tokio::test]
 async fn write_without_a_connection_has_not_happened() {
-    let client =
-        ordain_client::Client::new(&format!("http://{}", crate::support::ports::free_port()), "token")
-            .unwrap();
+    let client = Client::new(&format!("http://{}", crate::support::ports::free_port()), "token").unwrap();
     let failure = client.create_recordset("z1", &host("www", "192.0.2.1")).await.unwrap_err();
     assert!(!failure.may_have_happened(), "{failure:?}");
 }
