@@ -230,32 +230,6 @@ impl CentralService {
             Event::of("dns.tsigkey.update", resource::tsig_key(&key)).with_previous(resource::tsig_key(old));
         Ok(self.emit(tx, cx, event, now).await?)
     }
-
-    /// Deletes the keys that let others transfer a primary zone, except those that a pool or a secondary zone needs.
-    pub(crate) async fn delete_keys_of_zone(
-        &self,
-        tx: &mut dyn Tx,
-        cx: &Cx,
-        zone: ZoneId,
-    ) -> Result<(), CentralError> {
-        for (id, _) in tsig_keys::opening(tx, zone, u32::MAX).await?.into_iter().filter(|(_, is_own)| *is_own)
-        {
-            if tsig_keys::pool_naming(tx, id).await?.is_none()
-                && tsig_keys::signing_zones(tx, id, None, 1).await?.is_empty()
-                && let Some(key) = tsig_keys::shown(tx, id).await?
-            {
-                self.delete_tsig_key(tx, cx, &key).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn delete_tsig_key(&self, tx: &mut dyn Tx, cx: &Cx, key: &TsigKey) -> Result<(), CentralError> {
-        tsig_keys::delete(tx, key.id).await?;
-        Ok(self
-            .emit(tx, cx, Event::of("dns.tsigkey.delete", resource::tsig_key(key)), self.clock.now())
-            .await?)
-    }
 }
 
 async fn check_resource_exists(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), CentralError> {

@@ -4,3 +4,4 @@ mod inherited;
 pub(crate) mod shares;
 pub(crate) mod transfer_accepts;
 pub(crate) mod transfer_requests;
+mod tsig_keys;
