@@ -205,7 +205,7 @@ fn harmful_edits_name_the_dependent_record(wire: &Wire) {
     #[rustfmt::skip]
     let cases: &[Case] = &[
         (None, "_spf TXT", POLICIES),
-        (None, r#"_spf TXT "moved""#, &[("OTHER. TXT", "missing_spf_policy"), ("ZONE. TXT", "missing_spf_policy"), ("_spf.ZONE. TXT", "lost_spf_senders")]),
+        (None, r#"_spf TXT "moved""#, &[("_spf.ZONE. TXT", "lost_spf_senders"), ("OTHER. TXT", "missing_spf_policy"), ("ZONE. TXT", "missing_spf_policy")]),
         (None, r#"_spf TXT "v=spf1 a mx a a a a a a -all""#, &[("ZONE. TXT", "spf_lookups")]),
         (None, r#"_spf TXT "v=spf1 a mx a a a a a a a a -all""#, &[("OTHER. TXT", "spf_lookups"), ("ZONE. TXT", "spf_lookups")]),
         (None, "mail._domainkey TXT", &[("mail._domainkey.OTHER. CNAME", "missing_in_other_zone")]),

@@ -186,7 +186,7 @@ mod tests {
             "\u{feff}a: '@'\nb: !\nc:\nd: false\ne: [[], 'role:x or @', ['role:y']]\nf: [[]]\na: '!'\n";
         let (rules, warnings) = super::read(text).unwrap();
         let texts: Vec<&str> = rules.iter().map(|rule| rule.text.as_str()).collect();
-        assert_eq!(texts, ["@", UNCLEAR, "", UNCLEAR, "(!) or (role:y)", "!", "!"]);
+        assert_eq!(texts, ["@", UNCLEAR, UNCLEAR, UNCLEAR, "(!) or (role:y)", "!", "!"]);
         assert_eq!(warnings.iter().map(|warning| warning.line).collect::<Vec<_>>(), [2, 3, 4, 5, 7]);
         assert_eq!(super::read("{\n\t\"a\": \"@\"\n}").unwrap().0[0].line, 2);
     }

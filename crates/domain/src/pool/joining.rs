@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn name_that_comes_with_a_server_is_withheld_without_a_mark() {
-        let one = pool("native", &["192.0.2.1"]);
+        let one = Pool { ns_records: with(1, false).ns_records, ..pool("native", &["192.0.2.1"]) };
         let waiting = withheld(with(2, false), Some(&one));
         assert_eq!(servers(&waiting).len(), 1);
         let mut admitted = waiting.clone();
