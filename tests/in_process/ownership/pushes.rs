@@ -49,6 +49,9 @@ fn push_never_writes_an_old_ds_record_of_a_hosted_child() {
             assert_eq!(site.state(CHILD, "DS").await, before);
             assert!(!site.set(host, "A").await.is_null());
         };
+        let file = format!("{}{CHILD} 60 DS {old}\n", zones::export(&site.world, &api, &site.zone).await?);
+        let plan = api.post("/v2/zones/tasks/plan", json!({"zonefile": file})).await.is(200);
+        site.member("shop").post("/changesets", &plan["changeset"]).await.is(400).mentions("fit no key");
         push("unsigned.example.org.", "fit no key").await;
         api.in_zone(&child).put("/dnssec", json!({"enabled": true})).await.succeeds();
         for _ in 0..200 {

@@ -231,9 +231,13 @@ fn changeset<'a>(plan: &'a Plan<'a>, limits: Limits) -> Result<ChangesetBody<'a>
     })
 }
 
-/// Whether a difference has a name or a record that an ordinary change set would refuse.
+/// Whether a difference has a name or a record that an ordinary change set would judge otherwise.
 fn needs_rules_of_import(Difference { name, kind, old, new }: &Difference<'_>) -> bool {
     let Some(new) = new else { return false };
+    // A file's DS records must also fit the keys of a hosted child.
+    if *kind == RecordType::DS {
+        return true;
+    }
     let is_creatable = || {
         parse_owner(name.as_str(), "name").is_ok()
             && check_creatable(*kind, name).and(check_owner(*kind, name)).is_ok()
