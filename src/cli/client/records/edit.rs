@@ -126,11 +126,7 @@ impl Target<'_> {
                 let ttl = ttl.or(old.ttl.filter(|_| *keep));
                 let description = if *keep && description.is_none() { &old.description } else { description };
                 let records = self.completed_unless_held(records, &held)?;
-                ensure!(
-                    !self.has_spf_policy(&held) || self.has_spf_policy(&records),
-                    "this would delete the SPF policy of {subject}; use `ordain record add` to keep it, or first \
-                     delete it with `ordain record remove`"
-                );
+                self.expect_spf_policy_stays(&held, &records)?;
                 (records, ttl, description)
             }
             Edit::Add { records, ttl } => {
@@ -185,6 +181,21 @@ impl Target<'_> {
             printable(&joined)
         );
         Ok(all)
+    }
+
+    /// A text that takes the place of an SPF policy was usually meant to be added.
+    pub(in crate::cli::client) fn expect_spf_policy_stays(
+        &self,
+        old: &[String],
+        new: &[String],
+    ) -> anyhow::Result<()> {
+        ensure!(
+            !self.has_spf_policy(old) || self.has_spf_policy(new),
+            "this would delete the SPF policy of {} TXT; use `ordain record add` to keep it, or first delete it with \
+             `ordain record remove`",
+            printable(&self.name)
+        );
+        Ok(())
     }
 
     fn has_spf_policy(&self, records: &[String]) -> bool {

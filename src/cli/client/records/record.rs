@@ -161,7 +161,7 @@ impl Recordset {
         api.run(async |client| {
             let zone = client.zone(&self.zone).await?;
             let target = self.target(&zone)?;
-            let (records, Target { name, kind, .. }) = (target.completed(records)?, target);
+            let (records, name, kind) = (target.completed(records)?, target.name.clone(), target.kind.clone());
             let list = format!("{}/recordsets", zone.path());
             let mut present = client
                 .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], "recordsets")
@@ -175,6 +175,9 @@ impl Recordset {
                 conflicting.map(|set| json!({"op": "delete", "name": name, "type": set.kind})).collect();
             let displaced = present.iter().find(|set| is_in_the_way(set, &kind, has_alias));
             let old = present.iter().find(|set| set.kind == kind).or(displaced);
+            if let Some(old) = old.filter(|old| old.kind == kind) {
+                target.expect_spf_policy_stays(&old.records, &records)?;
+            }
             let kept = old.filter(|_| keep);
             let ttl = ttl.or(kept.and_then(|old| old.ttl));
             let description = description.or(kept.and_then(|old| old.description.as_deref()));

@@ -25,6 +25,7 @@ fn values_are_added_and_removed_beside_others() {
         "record set example.org @ TXT new",
         "this would delete the SPF policy of example.org. TXT",
     );
+    shell.expect(1, "record set --replace example.org @ TXT new", "this would delete the SPF policy");
     shell.run(0, "record add example.org @ TXT old");
     shell.run(0, "record remove example.org @ TXT \"v=spf1~-all\"");
     shell.expect(0, "record set example.org @ TXT new", "replaced: old (TTL 60) (description: mail)\n");
