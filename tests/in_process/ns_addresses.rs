@@ -363,6 +363,11 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         assert!(found().await.ends_with("the zone example.org. is deleted"));
         api.post_empty(&format!("/v2/zones/{zone}/tasks/undelete")).await.succeeds();
         assert_eq!(found().await, "");
+
+        // A real domain needs no check to count as delegated here.
+        set_pool(&world, &["ns1.shop.org."]).await?;
+        let unchecked = api.create_zone("shop.org.").await?.id;
+        api.delete(&format!("/v2/zones/{unchecked}")).await.is(400).mentions("ns1.shop.org.");
         Ok(())
     });
 }

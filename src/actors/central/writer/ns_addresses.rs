@@ -99,9 +99,16 @@ pub(crate) async fn without_address(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<
     Ok(found)
 }
 
-/// An NS name that resolvers find only in this zone, of a pool that has other zones.
-pub(crate) async fn needed_name(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<Name>, StoreError> {
-    if zone.progress.is_deleting() || !parent_verdicts::is_delegated_here(tx, zone.id).await? {
+/// An NS name that resolvers find only in this zone, of a pool that has other zones. `is_public` says that the zone
+/// counts as delegated here until a check has found otherwise.
+pub(crate) async fn needed_name(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    is_public: bool,
+) -> Result<Option<Name>, StoreError> {
+    if zone.progress.is_deleting()
+        || !parent_verdicts::is_delegated_here(tx, zone.id).await?.unwrap_or(is_public)
+    {
         return Ok(None);
     }
     for pool in pools::list(tx).await? {

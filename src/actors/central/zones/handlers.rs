@@ -10,7 +10,8 @@ use ordain_domain::page::Page;
 use ordain_domain::pool::NsRecord;
 use ordain_domain::rng;
 use ordain_domain::tenancy::quota::Quotas;
-use ordain_domain::zone::parent::key_check::Answer;
+use ordain_domain::zone::parent::is_private;
+use ordain_domain::zone::parent::key_check::{Answer, is_reserved};
 use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain_store::Tx;
 use ordain_store::repo::admin::quotas;
@@ -123,7 +124,8 @@ impl Handle<DeleteZone> for CentralService {
                     self.allow_zone(cx, Rule::DeleteZone, &zone)?;
                     // Without resolvers, an outdated verdict on the delegation could never be corrected.
                     if self.parents.lookups.are_configured() {
-                        writes::check_not_needed(tx, &zone).await?;
+                        let is_public = !is_private(&zone.name) && !is_reserved(&zone.name);
+                        writes::check_not_needed(tx, &zone, is_public).await?;
                     }
                     let now = self.clock.now();
                     let deleting = writes::delete(tx, zone.clone(), cx.caller.flags, now).await?;

@@ -69,11 +69,10 @@ pub async fn with_warning(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.name("name")).collect()
 }
 
-/// True if the last check has found the zone delegated here, at least in part.
-pub async fn is_delegated_here(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
-    let mut query = Query::new("SELECT 1 AS n FROM parent_verdicts WHERE zone_id = ");
-    query.bind(zone).push(" AND state IN ").bind_list([State::Here, State::PartlyHere].map(State::as_str));
-    Ok(tx.row(query.sql, query.args).await?.is_some())
+/// Whether the last check has found the zone delegated here, at least in part. `None` before the first check.
+pub async fn is_delegated_here(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<bool>, StoreError> {
+    let here = [State::Here, State::PartlyHere].map(State::as_str);
+    Ok(get_all(tx, &[zone]).await?.get(&zone).map(|last| here.contains(&last.state.as_str())))
 }
 
 /// The closest zone that contains `name` and was last found delegated here. It may be deleted, but not purged.
