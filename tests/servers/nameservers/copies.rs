@@ -151,6 +151,8 @@ async fn moved_server_starts_although_its_old_address_answers() {
     fs::write(&pools, pool_of(&servers)).unwrap();
     production.run_on_copy(&["pool", "update", "--file", pools.to_str().unwrap()]).unwrap();
     production.copy.start_again();
+    production.copy.until_health(|health| health.contains("--replace-original"));
+    production.run_on_copy(&["db", "recover", "--replace-original"]).unwrap();
     production.copy.until_ready();
     assert!(!has_shop(&production.cloud.servers[0]).await);
 }

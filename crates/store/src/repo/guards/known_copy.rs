@@ -5,9 +5,8 @@ use crate::driver::Tx;
 use crate::error::StoreError;
 use crate::value::args;
 
-/// Changes when a process runs on the database, or when a person gives it other name servers.
-const LAST_USE: &str = "(SELECT COALESCE(MAX(used_at), 0) FROM (SELECT heartbeated_at AS used_at FROM service_statuses \
-    UNION ALL SELECT updated_at FROM pools) uses)";
+/// Changes when a process runs on the database.
+const LAST_USE: &str = "(SELECT COALESCE(MAX(heartbeated_at), 0) FROM service_statuses)";
 
 /// Records the address at which the original answers.
 pub async fn record(tx: &mut dyn Tx, original: &str) -> Result<(), StoreError> {
