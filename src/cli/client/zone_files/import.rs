@@ -3,7 +3,9 @@
 //! Invariants:
 //! - A failure of one zone does not stop the others.
 //! - Zones are imported together, except that a zone and one above it keep the order in which they are given.
+//! - A zone that the server has refused is sent again if a zone above it was imported later.
 
+use std::collections::HashSet;
 use std::path::PathBuf;
 
 use anyhow::ensure;
@@ -124,10 +126,26 @@ struct Imported {
     task: Value,
 }
 
+/// The refused zones that precede an imported zone above them. If that is delegated here already, nobody could say
+/// before its import whether it has DS records for them.
+fn worth_repeating(names: &[Option<Name>], imported: &[Imported]) -> Vec<usize> {
+    let (mut later, mut found) = (HashSet::new(), Vec::new());
+    for (index, (name, result)) in names.iter().zip(imported).enumerate().rev() {
+        let Some(name) = name else { continue };
+        if result.status == "COMPLETE" {
+            later.insert(name.clone());
+        } else if !result.task.is_null() && name.ancestors().any(|above| later.contains(&above)) {
+            found.push(index);
+        }
+    }
+    found.sort_by_key(|index| names.get(*index).and_then(Option::as_ref).map(Name::label_count));
+    found
+}
+
 impl Run<'_> {
     async fn import_all(&self, subjects: &[PathBuf]) -> anyhow::Result<()> {
         let bar = progress("Importing", if self.source.is_files() { subjects.len() } else { 0 })?;
-        let (mut batch, mut imported) = (Batch::default(), Vec::new());
+        let (mut batch, mut imported, mut names) = (Batch::default(), Vec::new(), Vec::new());
         for (index, subject) in subjects.iter().enumerate() {
             self.source.show_progress(self.client, index, subjects);
             let read = self.source.read(self.client, subject, self.name.clone(), &self.request.reading);
@@ -136,11 +154,21 @@ impl Run<'_> {
             if !batch.takes(name.as_ref(), size) {
                 imported.extend(self.import_batch(std::mem::take(&mut batch), &bar).await?);
             }
+            names.push(name.clone());
             batch.names.extend(name);
             batch.bytes += size;
             batch.zones.push(local);
         }
         imported.extend(self.import_batch(batch, &bar).await?);
+        for index in worth_repeating(&names, &imported) {
+            let subject = subjects.get(index).filter(|path| !self.source.is_files() || path.is_file());
+            let (Some(subject), Some(result)) = (subject, imported.get_mut(index)) else { continue };
+            let read = self.source.read(self.client, subject, self.name.clone(), &self.request.reading);
+            let zones = vec![self.interrupt.ends(read).await.map(LocalZone::with_soa)];
+            if let Some(again) = self.import_batch(Batch { zones, ..Batch::default() }, &bar).await?.pop() {
+                *result = again;
+            }
+        }
         drop(bar);
         let (mut results, mut shared, mut failed) = (Vec::new(), SharedWarnings::default(), 0);
         for (subject, Imported { status, message, remarks, task }) in subjects.iter().zip(imported) {
@@ -241,5 +269,31 @@ impl Run<'_> {
             }
         }
         Ok(dnssec)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refused_zone_before_its_parent_is_repeated() {
+        let run = [
+            ("a.eu.shop.example.", "ERROR"),
+            ("eu.shop.example.", "ERROR"),
+            ("other.example.", "ERROR"),
+            ("us.shop.example.", "COMPLETE"),
+            ("shop.example.", "COMPLETE"),
+            ("late.shop.example.", "ERROR"),
+        ];
+        let result = |status: &str| Imported {
+            status: status.to_owned(),
+            message: String::new(),
+            remarks: Remarks::default(),
+            task: json!({}),
+        };
+        let (names, imported) =
+            (run.map(|(name, _)| Name::parse(name).ok()), run.map(|(_, status)| result(status)));
+        assert_eq!(worth_repeating(&names, &imported), [1, 0]);
     }
 }
