@@ -11,7 +11,7 @@ use std::io::{Error, ErrorKind};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::AsFd;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -52,12 +52,18 @@ pub(super) struct OverNetwork;
 pub(crate) struct Connection {
     pub(super) socket: TcpStream,
     idle_since: Mutex<Option<Instant>>,
+    is_of_other_service: OnceLock<bool>,
 }
 
 impl Connection {
     /// `socket` must be non-blocking.
     pub(super) fn new(socket: TcpStream) -> Self {
-        Self { socket, idle_since: Mutex::new(Some(Instant::now())) }
+        Self { socket, idle_since: Mutex::new(Some(Instant::now())), is_of_other_service: OnceLock::new() }
+    }
+
+    /// Asks the kernel only once, because that takes a quarter of a simple request's time.
+    pub(super) fn is_of_other_service(&self) -> bool {
+        *self.is_of_other_service.get_or_init(|| super::peer_user::is_other_service(&self.socket))
     }
 
     /// Ends once the client has closed its side.

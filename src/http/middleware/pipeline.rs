@@ -25,7 +25,6 @@ use tokio::time::Instant;
 use super::connections::{Connection, OverNetwork};
 use super::kind::Kind;
 use super::observe::Observation;
-use super::peer_user::is_other_service;
 use super::sending::hold_until_sent;
 use super::slashes::set_path;
 use super::slot::{Arrival, Slot};
@@ -218,7 +217,7 @@ async fn prepare(
 
 fn source(request: &ServiceRequest) -> Source {
     match request.conn_data::<Arc<Connection>>() {
-        Some(connection) if is_other_service(&connection.socket) => Source::OtherService,
+        Some(connection) if connection.is_of_other_service() => Source::OtherService,
         _ if request.conn_data::<OverNetwork>().is_some() => Source::Connection,
         _ => Source::OwnProcess,
     }
