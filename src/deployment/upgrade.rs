@@ -29,7 +29,7 @@ pub async fn migrate(
     {
         match Box::pin(back_up(settings, store, version)).await {
             Ok(Some(file)) => {
-                report(Ok(format!("the database is saved with schema {version} as {}", file.display())))
+                report(Ok(format!("the database is saved with schema {version} as {}", file.display())));
             }
             Ok(None) => {}
             Err(error) => report(Err(format!(
