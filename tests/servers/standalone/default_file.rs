@@ -240,10 +240,9 @@ fn image_makes_one_backup_a_day() {
         server.kill().unwrap();
         server.wait().unwrap();
         assert_eq!(backups().len(), count, "{}", std::fs::read_to_string(&log).unwrap());
-        let yesterday = std::time::SystemTime::now() - std::time::Duration::from_hours(25);
         for file in backups() {
             succeeds(folder, &[IMAGE], &format!("db drill {}", file.display()));
-            std::fs::File::open(file).unwrap().set_modified(yesterday).unwrap();
+            std::fs::File::open(file).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
         }
     }
 }
