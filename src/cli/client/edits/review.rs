@@ -48,6 +48,13 @@ pub(in crate::cli) struct Consent {
     fail_on_warnings: bool,
 }
 
+impl Consent {
+    /// Whether the server's verdict on a plan decides anything. Otherwise the change itself brings that verdict.
+    const fn needs_dry_run(self) -> bool {
+        !self.yes || self.dry_run || self.fail_on_warnings
+    }
+}
+
 pub(in crate::cli::client) struct Review<'a> {
     pub(in crate::cli::client) client: &'a Client,
     pub(in crate::cli::client) consent: Consent,
@@ -124,6 +131,9 @@ impl Review<'_> {
             })
             .await?;
         }
+        if !self.consent.needs_dry_run() && !self.client.json {
+            crate::cli::print_stdout(folded_remarks(&outcomes))?;
+        }
         if self.wait {
             outcomes = each("Waiting", outcomes, async |outcome: Outcome| {
                 let is_changed = matches!(outcome.status, Status::Applied | Status::Created);
@@ -187,6 +197,9 @@ impl Review<'_> {
         if plan.changeset.is_some() || plan.zone_id.is_none() {
             outcome.status = Status::Planned;
         }
+        if !self.consent.needs_dry_run() {
+            return Ok(());
+        }
         // Only a change set knows the caller's rights, the quotas and the zone checker's warnings.
         self.send(outcome, true, None).await
     }
@@ -206,7 +219,7 @@ impl Review<'_> {
         // The question and the failure go to standard error, so their reasons do too.
         if asks || stops {
             remarks.lines().for_each(crate::cli::client::note);
-        } else if !self.client.json {
+        } else if self.consent.needs_dry_run() && !self.client.json {
             crate::cli::print_stdout(remarks)?;
         }
         ensure!(!stops, "nothing was changed, because of {}", counted(warnings, "warning"));
@@ -263,7 +276,7 @@ impl Review<'_> {
         for warning in &done.warnings {
             if !outcome.warnings.contains(&warning.message) {
                 outcome.warnings.push(warning.message.clone());
-                if !dry_run {
+                if !dry_run && self.consent.needs_dry_run() {
                     crate::cli::warn(printable(&warning.message));
                 }
             }
