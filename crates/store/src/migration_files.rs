@@ -67,6 +67,7 @@ const ALL: &[Files] = files![
     "V0042__unserved_changes",
     "V0043__record_targets",
     "V0044__known_copy",
+    "V0045__offers_of_tokens",
 ];
 
 /// The latest schema version in this build.

@@ -10,6 +10,7 @@ use ordain_domain::page::{Page, Scope};
 use ordain_domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, TransferStatus};
 use ordain_domain::zone::ZoneKind;
 use ordain_store::StoreError;
+use ordain_store::repo::admin::token_keys;
 use ordain_store::repo::ownership::transfer_requests;
 use rand::RngExt as _;
 
@@ -21,6 +22,7 @@ use crate::actors::central::api::transfers::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::policy::creators::lock_token;
 use crate::actors::central::zone_access::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::transport::{Cx, Fault, Handle};
@@ -31,6 +33,7 @@ impl Handle<CreateTransferRequest> for CentralService {
         let id = self
             .once::<CreateTransferRequest, _, _>(cx, |tx| {
                 Box::pin(async {
+                    let token = lock_token(tx, cx).await?;
                     let zone = lock_visible(tx, cx, m.zone_id).await?;
                     self.allow_zone(cx, Rule::GetZone, &zone)?;
                     if zone.kind == ZoneKind::Catalog {
@@ -55,6 +58,7 @@ impl Handle<CreateTransferRequest> for CentralService {
                         updated_at: None,
                     };
                     transfer_requests::insert(tx, &request).await.map_err(map_duplicate)?;
+                    token_keys::record_offer(tx, id, token.as_ref()).await?;
                     record_offer(tx, &request).await?;
                     let payload = resource::transfer_request(&request);
                     let event = Event::of_zone("dns.zone_transfer_request.create", zone.id, payload);

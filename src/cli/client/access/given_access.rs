@@ -1,6 +1,6 @@
 //! Finds the shares and ownership offers that outlive a revoked token.
 //!
-//! Neither records its creator, so all those of the token's project are named.
+//! Shares and older offers record no creator, so all that remain in the token's project are named.
 
 use serde::Deserialize;
 

@@ -100,10 +100,13 @@ fn revocation_names_the_shared_and_offered_zones_of_the_project() {
     let server = Server::serve_natively(folder.path(), BY_TOKEN);
     let admin = Holder::of_static(server.api(), &folder.path().join("ordain.toml"), "p1", "admin");
     let names = ["shared.example.", "offered.example.", "private.example."];
-    let [shared, offered, _] = names.map(|name| admin.zone(name));
+    let [shared, offered, private] = names.map(|name| admin.zone(name));
     let ada = admin.token(&json!({"name": "ada"}));
     ada.post(&format!("/v2/zones/{shared}/shares"), json!({"target_project_id": "p2"})).is(201);
-    ada.post(&format!("/v2/zones/{offered}/tasks/transfer_requests"), json!({})).is(201);
+    let bob = admin.token(&json!({"name": "bob"}));
+    bob.post(&format!("/v2/zones/{offered}/tasks/transfer_requests"), json!({})).is(201);
+    // The revocation withdraws the token's own offer.
+    ada.post(&format!("/v2/zones/{private}/tasks/transfer_requests"), json!({})).is(201);
     for arguments in ["token revoke ada", "token revoke p1-admin --config ordain.toml"] {
         let mut command = Command::new(program());
         command.args(arguments.split(' ')).current_dir(folder.path()).env_clear();

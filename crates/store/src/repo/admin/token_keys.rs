@@ -1,4 +1,4 @@
-//! Records which token has made an update key or a TSIG key, and ends the keys of a revoked token.
+//! Records which token has made an update key, a TSIG key or an offer of ownership, and ends those of a revoked token.
 //!
 //! A key's column `made_with` holds `api:ID`, `static:NAME` or `kept`. A static token counts by its name, which a renewal
 //! does not change. An API token that can be renewed has an expiry, and so makes no keys.
@@ -15,7 +15,7 @@ use ordain_domain::auth::api_token::{ApiToken, USER_PREFIX};
 use ordain_domain::auth::made_key::{KeyFate, KeyKind, MadeKey};
 use ordain_domain::auth::static_token::StaticToken;
 use ordain_domain::dns::tsig_key::TsigKey;
-use ordain_domain::ids::{PoolId, ProjectId, StaticTokenId, TsigKeyId, UpdateKeyId};
+use ordain_domain::ids::{PoolId, ProjectId, StaticTokenId, TransferRequestId, TsigKeyId, UpdateKeyId};
 use ordain_domain::pool::Target;
 use ordain_domain::zone::update::key::UpdateKey;
 use uuid::Uuid;
@@ -45,6 +45,13 @@ pub enum Maker<'a> {
 pub struct MadeWith(String);
 
 impl MadeWith {
+    fn of(maker: Maker<'_>) -> Self {
+        match maker {
+            Maker::Api(token) => Self::api(token.id),
+            Maker::Static(token) => Self::static_token(&token.name),
+        }
+    }
+
     fn api(id: StaticTokenId) -> Self {
         Self(format!("api:{id}"))
     }
@@ -89,6 +96,17 @@ pub async fn record_tsig_key(
     tx.run(sql, args![key, user, token.map(|token| token.0.as_str())]).await.map(drop)
 }
 
+pub async fn record_offer(
+    tx: &mut dyn Tx,
+    offer: TransferRequestId,
+    token: Option<&MadeWith>,
+) -> Result<(), StoreError> {
+    let token = token.map(|token| token.0.as_str());
+    tx.run("UPDATE zone_transfer_requests SET made_with = $2 WHERE id = $1", args![offer, token])
+        .await
+        .map(drop)
+}
+
 /// What a revocation has done with a token's keys.
 #[derive(Debug, Default)]
 pub struct EndedKeys {
@@ -125,6 +143,9 @@ pub async fn settle(
 ) -> Result<EndedKeys, StoreError> {
     let heir = match fate {
         KeyFate::End => {
+            // Whoever has an offer's key could still take the zone.
+            let sql = "DELETE FROM zone_transfer_requests WHERE status = 'ACTIVE' AND made_with = $1";
+            tx.run(sql, args![MadeWith::of(maker).0]).await?;
             let keys = find(tx, maker, default_pool).await?;
             return delete(tx, keys).await;
         }
@@ -159,7 +180,8 @@ async fn pass_on(tx: &mut dyn Tx, maker: Maker<'_>, heir: &MadeWith) -> Result<(
         query.bind(heir.0.as_str()).push(" WHERE ").append(&made_by(maker, kind));
         tx.run(query.sql, query.args).await?;
     }
-    Ok(())
+    let sql = "UPDATE zone_transfer_requests SET made_with = $2 WHERE status = 'ACTIVE' AND made_with = $1";
+    tx.run(sql, args![MadeWith::of(maker).0, heir.0.as_str()]).await.map(drop)
 }
 
 /// Returns the keys of a token in all projects and in deleted zones, with the copies of its update keys. The update keys
@@ -231,12 +253,8 @@ async fn is_in_use(
 
 /// The condition that a key `k` of this kind was made with the token.
 fn made_by(maker: Maker<'_>, kind: KeyKind) -> Query {
-    let own = match maker {
-        Maker::Api(token) => MadeWith::api(token.id),
-        Maker::Static(token) => MadeWith::static_token(&token.name),
-    };
     let mut query = Query::new("(k.made_with = ");
-    query.bind(own.0);
+    query.bind(MadeWith::of(maker).0);
     if let Some(by_user) = made_by_user(maker, kind) {
         query.push(" OR k.made_with IS NULL AND ").append(&by_user);
     }
