@@ -34,6 +34,18 @@ pub(in crate::cli::client) async fn warnings(client: &Client, projects: &[&str])
     })
 }
 
+/// The warnings after a revocation, which withdraws offers. A caller that has revoked its own token gets the `earlier` ones.
+pub(in crate::cli::client) async fn remaining(
+    client: &Client,
+    projects: &[&str],
+    earlier: Vec<String>,
+) -> Vec<String> {
+    if earlier.is_empty() {
+        return earlier;
+    }
+    find(client, projects).await.unwrap_or(earlier)
+}
+
 async fn find(client: &Client, projects: &[&str]) -> anyhow::Result<Vec<String>> {
     let is_own = |project: Option<&str>| project.is_some_and(|project| projects.contains(&project));
     let mut found = Vec::new();

@@ -197,7 +197,8 @@ impl Connection {
             }
             // A token with rules can neither share nor offer a zone.
             let unlimited = tokens.iter().filter(|token| token.details.rules.is_none());
-            let projects = Vec::from_iter(unlimited.map(|token| token.project_id.as_str()));
+            let projects = Vec::from_iter(unlimited.map(|token| token.project_id.clone()));
+            let projects = Vec::from_iter(projects.iter().map(String::as_str));
             let survivors = given_access::warnings(client, &projects).await;
             if tokens.len() > 1 {
                 // The caller's own token goes last, because every request after its revocation is refused.
@@ -215,6 +216,7 @@ impl Connection {
                 None => {}
             };
             creator::revoke(client, &tokens, |token| path("/tokens", &token.id) + query, report, plain).await?;
+            let survivors = given_access::remaining(client, &projects, survivors).await;
             survivors.iter().for_each(|warning| crate::cli::warn(printable(warning)));
             Ok(())
         })
