@@ -325,8 +325,10 @@ fn revoke(name: &str, from: &Configured, keep_keys: bool) -> anyhow::Result<bool
     super::run_in_system(async move {
         let store = super::inspect::open(&config).await?;
         let survivors = store.read(|tx| Box::pin(static_tokens::tokens_made_with(tx, name))).await?;
-        let zones = store.read(|tx| Box::pin(static_tokens::zones_shared_or_offered(tx, name))).await?;
+        let token = store.read(|tx| Box::pin(static_tokens::named_or_renewed(tx, name))).await?;
         let removed = revoke_static(&store, &config, name, KeyFate::keep_if(keep_keys)).await?;
+        let project = token.as_ref().and_then(|token| token.project.as_ref());
+        let zones = store.read(|tx| Box::pin(static_tokens::zones_shared_or_offered(tx, project))).await?;
         for what in survivors {
             super::warn(format_args!("{} still works; this token's user made it", what.escape_debug()));
         }

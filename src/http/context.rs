@@ -168,7 +168,7 @@ impl Ctx {
         self.api.auth.check_delegation(self.token.as_ref()).await
     }
 
-    /// Names the caller's token in the calls that follow, so that a key that they create ends with that token.
+    /// Names the caller's token in the calls that follow, so that a key or an offer that they create ends with that token.
     pub(super) fn present_token(&mut self) {
         if let Some(id) = self.own_token {
             self.cx.caller = Arc::new(self.cx.caller.presenting(id));

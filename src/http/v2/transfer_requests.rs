@@ -124,7 +124,8 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> HandlerResult {
+async fn create(mut ctx: Ctx, path: ZonePath, object: MaybeObject) -> HandlerResult {
+    ctx.present_token();
     let given = CREATE_FIELDS.read(&object.0)?;
     let target = given.target.map(ProjectId::new);
     let description = given.description.flatten();

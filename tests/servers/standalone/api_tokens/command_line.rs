@@ -108,6 +108,9 @@ fn revocation_names_the_shared_and_offered_zones_of_the_project() {
     // The revocation withdraws the token's own offer.
     ada.post(&format!("/v2/zones/{private}/tasks/transfer_requests"), json!({})).is(201);
     for arguments in ["token revoke ada", "token revoke p1-admin --config ordain.toml"] {
+        if arguments.contains("p1-admin") {
+            admin.post(&format!("/v2/zones/{private}/tasks/transfer_requests"), json!({})).is(201);
+        }
         let mut command = Command::new(program());
         command.args(arguments.split(' ')).current_dir(folder.path()).env_clear();
         command.env("ORDAIN_URL", format!("http://{}", server.api())).env("ORDAIN_TOKEN", &admin.secret);

@@ -4,6 +4,7 @@
 
 use ordain_domain::auth::static_token::{StaticToken, TokenHash};
 use ordain_domain::auth::token_expiry::is_renewable;
+use ordain_domain::ids::ProjectId;
 use ordain_domain::time::Timestamp;
 
 use crate::driver::Tx;
@@ -84,7 +85,7 @@ pub async fn all(tx: &mut dyn Tx) -> Result<Vec<StaticToken>, StoreError> {
 }
 
 /// Returns the named token, or else the one that it had renewed.
-pub(super) async fn named_or_renewed(tx: &mut dyn Tx, name: &str) -> Result<Option<StaticToken>, StoreError> {
+pub async fn named_or_renewed(tx: &mut dyn Tx, name: &str) -> Result<Option<StaticToken>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM static_tokens t WHERE name IN ($1, $2) ORDER BY name LIMIT 1");
     tx.row(sql, args![name, format!("{name}{RENEWED}")]).await?.map(table::read).transpose()
 }
@@ -102,12 +103,14 @@ pub async fn tokens_made_with(tx: &mut dyn Tx, name: &str) -> Result<Vec<String>
     tx.rows(sql, args![name]).await?.into_iter().map(|mut row| row.text("what")).collect()
 }
 
-/// Returns the names of the zones that the named token's project has shared, or has an active offer for.
-pub async fn zones_shared_or_offered(tx: &mut dyn Tx, name: &str) -> Result<Vec<String>, StoreError> {
-    let sql = "SELECT z.name FROM zones z JOIN static_tokens t ON t.project_id = z.project_id \
-               WHERE t.name = $1 AND z.deleted = '0' AND z.id IN (SELECT zone_id FROM shares \
-               UNION SELECT zone_id FROM zone_transfer_requests WHERE status = 'ACTIVE') ORDER BY z.name";
-    tx.rows(sql, args![name]).await?.into_iter().map(|mut row| row.text("name")).collect()
+/// Returns the names of the zones that a project has shared, or has an active offer for.
+pub async fn zones_shared_or_offered(
+    tx: &mut dyn Tx,
+    project: Option<&ProjectId>,
+) -> Result<Vec<String>, StoreError> {
+    let sql = "SELECT name FROM zones WHERE project_id = $1 AND deleted = '0' AND id IN (SELECT zone_id FROM shares \
+               UNION SELECT zone_id FROM zone_transfer_requests WHERE status = 'ACTIVE') ORDER BY name";
+    tx.rows(sql, args![project]).await?.into_iter().map(|mut row| row.text("name")).collect()
 }
 
 /// Deletes the named token, with the one that it has renewed, and returns whether either existed.
