@@ -7,6 +7,7 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::ensure;
 use clap::Args;
@@ -24,9 +25,11 @@ use super::source::{Source, SourceOptions};
 use crate::cli::client::many::{Interrupt, each_counted, progress};
 use crate::cli::client::output::table;
 use crate::cli::client::zones::keys::{self, ForeignKeys};
-use crate::cli::client::{Changing, Client, names};
+use crate::cli::client::{Changing, Client, names, note};
 use crate::cli::format_error_chain;
 
+/// How long a resolver may remember that the first attempt found no parent. Unbound does for five seconds.
+const CACHED_FAILURE: Duration = Duration::from_secs(6);
 const MAX_BATCH_ZONES: usize = 256;
 /// Of the files that are in memory together. A larger file is imported alone.
 const MAX_BATCH_BYTES: usize = 1 << 20;
@@ -160,7 +163,14 @@ impl Run<'_> {
             batch.zones.push(local);
         }
         imported.extend(self.import_batch(batch, &bar).await?);
-        for index in worth_repeating(&names, &imported) {
+        let repeated = worth_repeating(&names, &imported);
+        if !repeated.is_empty() {
+            bar.suspend(|| {
+                note("Trying the refused child zones again, now that their parents are imported.")
+            });
+            tokio::time::sleep(CACHED_FAILURE).await;
+        }
+        for index in repeated {
             let subject = subjects.get(index).filter(|path| !self.source.is_files() || path.is_file());
             let (Some(subject), Some(result)) = (subject, imported.get_mut(index)) else { continue };
             let read = self.source.read(self.client, subject, self.name.clone(), &self.request.reading);
