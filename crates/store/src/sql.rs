@@ -9,6 +9,7 @@ use ordain_domain::dns::name_pattern::split_at_wildcards;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::ids::ZoneId;
 use ordain_domain::page::Scope;
+use ordain_domain::zone::generation::Generation;
 
 use super::driver::Dialect;
 use super::value::Value;
@@ -82,26 +83,47 @@ impl Query {
     }
 
     /// Appends the table `r`, which has a zone's recordsets at these name keys. Its work does not grow with the zone.
-    ///
-    /// For a list after `IN`, PostgreSQL's generic plan assumes a zone of average size, and reads all of a large one. So
-    /// it is made to look each key up.
     pub(crate) fn recordsets_at(
         &mut self,
         dialect: Dialect,
         zone: ZoneId,
         keys: impl IntoIterator<Item = String>,
     ) -> &mut Self {
-        let mut keys = Vec::from_iter(BTreeSet::from_iter(keys).into_iter().map(Value::from));
+        let keys = Vec::from_iter(BTreeSet::from_iter(keys).into_iter().map(Value::from));
+        self.rows_at(dialect, zone, ("recordsets", "name_key", "text"), keys).push(" r")
+    }
+
+    /// Appends the table `j`, which has a zone's journal entries of these distinct generations. Its work does not grow
+    /// with the journal.
+    pub(crate) fn journal_at(
+        &mut self,
+        dialect: Dialect,
+        zone: ZoneId,
+        generations: &[Generation],
+    ) -> &mut Self {
+        let keys = Vec::from_iter(generations.iter().copied().map(Value::from));
+        self.rows_at(dialect, zone, ("zone_journal", "generation", "bigint"), keys).push(" j")
+    }
+
+    /// For a list after `IN`, PostgreSQL's generic plan assumes a zone of average size, and reads all of a large one. So
+    /// it is made to look each key up.
+    fn rows_at(
+        &mut self,
+        dialect: Dialect,
+        zone: ZoneId,
+        (table, column, key_type): (&str, &str, &str),
+        mut keys: Vec<Value>,
+    ) -> &mut Self {
         let zone = self.argument(zone);
-        let in_zone = format!("SELECT * FROM recordsets WHERE zone_id = {zone} AND name_key");
+        let in_zone = format!("SELECT * FROM {table} WHERE zone_id = {zone} AND {column}");
         if dialect == Dialect::Sqlite || keys.len() <= 1 {
-            return self.push(&format!("({in_zone} IN ")).bind_set(keys).push(") r");
+            return self.push(&format!("({in_zone} IN ")).bind_set(keys).push(")");
         }
         // The padding limits the number of distinct prepared statements.
         keys.resize(keys.len().next_power_of_two(), Value::Null);
         let keys = Vec::from_iter(keys.into_iter().map(|key| self.argument(key))).join(", ");
         self.push(&format!(
-            "unnest(ARRAY[{keys}]::text[]) k (key) CROSS JOIN LATERAL ({in_zone} = k.key OFFSET 0) r"
+            "unnest(ARRAY[{keys}]::{key_type}[]) k (key) CROSS JOIN LATERAL ({in_zone} = k.key OFFSET 0)"
         ))
     }
 

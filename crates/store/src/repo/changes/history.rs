@@ -47,12 +47,11 @@ pub async fn find_if_small(
     let mut large = None;
     if !generations.is_empty() {
         let mut sizes = Query::new(&format!(
-            "SELECT j.generation, CAST(SUM({0}) AS BIGINT) AS bytes, SUM({0}) > {1} AS is_large \
-             FROM zone_journal j WHERE j.zone_id = ",
+            "SELECT j.generation, CAST(SUM({0}) AS BIGINT) AS bytes, SUM({0}) > {1} AS is_large FROM ",
             journal::ENTRY_BYTES,
             journal::PAGE_BYTES
         ));
-        sizes.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
+        sizes.journal_at(tx.dialect(), zone, &generations).push(" WHERE TRUE");
         and_sets(&mut sizes, tx.dialect(), filter);
         sizes.push(" GROUP BY j.generation ORDER BY j.generation");
         sizes.push(if page.direction == Direction::Descending { " DESC" } else { "" });
@@ -194,13 +193,11 @@ async fn changes(
     large: Option<Generation>,
 ) -> Result<HashMap<Generation, HistoryItem>, StoreError> {
     // The author comes from a change's first entry, regardless of the filter. Entries added by a publish come later.
-    let mut authors = Query::new(
-        "SELECT j.generation, j.at, j.request_id, j.user_id, j.project_id, j.unserved FROM zone_journal j \
-         WHERE j.zone_id = ",
-    );
-    authors.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
+    let mut authors =
+        Query::new("SELECT j.generation, j.at, j.request_id, j.user_id, j.project_id, j.unserved FROM ");
+    authors.journal_at(tx.dialect(), zone, generations);
     authors.push(
-        " AND j.seq = (SELECT MIN(f.seq) FROM zone_journal f WHERE f.zone_id = j.zone_id \
+        " WHERE j.seq = (SELECT MIN(f.seq) FROM zone_journal f WHERE f.zone_id = j.zone_id \
          AND f.generation = j.generation)",
     );
     let mut found = HashMap::new();
@@ -223,9 +220,8 @@ async fn changes(
         };
         found.insert(generation, change);
     }
-    let mut entries =
-        Query::new(&format!("SELECT {} FROM zone_journal j WHERE j.zone_id = ", journal::WHOLE));
-    entries.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
+    let mut entries = Query::new(&format!("SELECT {} FROM ", journal::WHOLE));
+    entries.journal_at(tx.dialect(), zone, generations).push(" WHERE TRUE");
     and_sets(&mut entries, tx.dialect(), filter);
     if let Some(change) = large.and_then(|generation| found.get_mut(&generation)) {
         entries.push(" AND j.generation <> ").bind(change.generation);
