@@ -166,7 +166,7 @@ impl Run<'_> {
         let repeated = worth_repeating(&names, &imported);
         if !repeated.is_empty() {
             bar.suspend(|| {
-                note("Trying the refused child zones again, now that their parents are imported.")
+                note("Trying the refused child zones again, now that their parents are imported.");
             });
             tokio::time::sleep(CACHED_FAILURE).await;
         }
