@@ -94,7 +94,9 @@ def leave_the_guide(host: Host) -> None:
     host.run("""sed -i 's/^resolvers = .*/resolvers = ["127.0.0.1:9"]/' /etc/ordain/ordain.toml""")
     host.run("systemctl restart ordain")
     host.run("ordain zone delegation site1.org", "could not be checked: the configured resolvers", status=1)
-    host.run("ordain zone import --from 127.0.0.1 lab.example.org", "(?s)(?=.*at the registrar yourself).*COMPLETE")
+    child = "ordain zone import --from 127.0.0.1 lab.example.org"
+    host.run(child, "The parent zone is hosted here and has DS records", status=1)
+    host.run(f"{child} --key-dir {ZONE_FOLDER}", "(?s)(?=.*at the registrar yourself).*COMPLETE")
 
 
 def hide_a_zone(host: Host) -> None:
@@ -120,7 +122,7 @@ def skip_the_keys(estate: Estate) -> None:
     host.run(without_keys, r"(?s)^\[30/30\].*3 of 30 imports failed", status=1)
     host.run(f"ordain zone import {ZONE_FOLDER}/db.example.org", stopped, status=1)
     host.run("ordain zone apply --from 127.0.0.1 example.org --force", stopped, status=1)
-    host.run("ordain zone import --from 127.0.0.1 example.org --denial nsec", stopped, status=1)
+    host.run("ordain zone import --from 127.0.0.1 example.org --denial nsec", "not among the given ones", status=1)
     wrong_key = "$(dnssec-keygen -q -a 13 -f KSK example.org)"
     host.run(f"ordain zone import {ZONE_FOLDER}/db.example.org --key {wrong_key}", stopped, status=1)
     for zone in SIGNED:

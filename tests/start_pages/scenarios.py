@@ -325,7 +325,9 @@ def client(host: Host) -> None:
 
     with host.follow(Place(CLIENT, "Undo a change")) as steps:
         steps.run("ordain zone history", serial)
-        steps.run("ordain zone rollback", r"www\.example\.org\.", fill=("1795394590", serial))
+        changes = json.loads(host.run("ordain zone history example.org --json"))
+        number = next(change["generation"] for change in changes if str(change["serial"]) == serial)
+        steps.run("ordain zone rollback", r"www\.example\.org\.", fill=("17", str(number)))
         host.run("ordain record list example.org --type A --json", r"\A\[\]$")
 
     with host.follow(Place(CLIENT_REFERENCE, "Zone files")) as steps:
