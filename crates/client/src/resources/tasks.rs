@@ -92,7 +92,7 @@ impl Client {
     /// Returns a zone as a zone file.
     pub async fn export_zone(&self, zone_id: &str) -> Result<String> {
         let export = self.start_export(zone_id).await?;
-        let file = self.download_export(&export).await;
+        let file = self.download_export(&export.id).await;
         // A task that remains does no harm, so a failure here must not cost the file.
         drop(self.delete_export(&export.id).await);
         file
@@ -104,13 +104,10 @@ impl Client {
     }
 
     /// Waits for an export, and returns its file.
-    pub async fn download_export(&self, started: &Export) -> Result<String> {
-        let task = path(EXPORTS, &started.id);
-        // Ordain completes an export before it answers, and Designate afterwards.
-        if started.status != Status::Complete {
-            let export: Export = self.poll(&task).await?.ok_or(Error::Deleted("export"))?;
-            check("export", &export.status, export.message.as_deref())?;
-        }
+    pub async fn download_export(&self, export_id: &str) -> Result<String> {
+        let task = path(EXPORTS, export_id);
+        let export: Export = self.poll(&task).await?.ok_or(Error::Deleted("export"))?;
+        check("export", &export.status, export.message.as_deref())?;
         let request = Request::get(format!("{task}/export")).accepting_zone_file();
         String::from_utf8(self.send(&request).await?.into()).map_err(|cause| request.unexpected(cause))
     }

@@ -213,7 +213,7 @@ fn explain_forbidden(error: anyhow::Error) -> anyhow::Error {
 
 async fn download(client: &Client, zone: &Zone) -> anyhow::Result<Vec<u8>> {
     let export = client.explain(client.api.start_export(&zone.id).await).map_err(explain_forbidden)?;
-    let file = client.api.download_export(&export).await;
+    let file = client.api.download_export(&export.id).await;
     if let Err(error) = client.explain(client.api.delete_export(&export.id).await) {
         crate::cli::warn(format_args!("failed to delete the export task: {error}"));
     }
