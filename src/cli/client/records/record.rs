@@ -161,7 +161,9 @@ impl Recordset {
         api.run(async |client| {
             let zone = client.zone(&self.zone).await?;
             let target = self.target(&zone)?;
-            let (records, name, kind) = (target.completed(records)?, target.name.clone(), target.kind.clone());
+            let records = target.completed(records)?;
+let name = target.name.clone();
+let kind = target.kind.clone();
             let list = format!("{}/recordsets", zone.path());
             let mut present = client
                 .list::<resources::Recordset>(&list, &[("name", Some(name.as_str()))], "recordsets")

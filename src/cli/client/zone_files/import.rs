@@ -129,8 +129,8 @@ struct Imported {
     task: Value,
 }
 
-/// The refused zones that precede an imported zone above them. If that is delegated here already, nobody could say
-/// before its import whether it has DS records for them.
+/// The refused zones whose parent was imported after them. A parent that is already delegated here answers no query
+/// for its child's DS records until it is imported.
 fn worth_repeating(names: &[Option<Name>], imported: &[Imported]) -> Vec<usize> {
     let (mut later, mut found) = (HashSet::new(), Vec::new());
     for (index, (name, result)) in names.iter().zip(imported).enumerate().rev() {
@@ -148,7 +148,9 @@ fn worth_repeating(names: &[Option<Name>], imported: &[Imported]) -> Vec<usize> 
 impl Run<'_> {
     async fn import_all(&self, subjects: &[PathBuf]) -> anyhow::Result<()> {
         let bar = progress("Importing", if self.source.is_files() { subjects.len() } else { 0 })?;
-        let (mut batch, mut imported, mut names) = (Batch::default(), Vec::new(), Vec::new());
+        let mut batch = Batch::default();
+        let mut imported = Vec::new();
+        let mut names = Vec::new();
         for (index, subject) in subjects.iter().enumerate() {
             self.source.show_progress(self.client, index, subjects);
             let read = self.source.read(self.client, subject, self.name.clone(), &self.request.reading);

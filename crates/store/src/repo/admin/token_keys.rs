@@ -143,7 +143,7 @@ pub async fn settle(
 ) -> Result<EndedKeys, StoreError> {
     let heir = match fate {
         KeyFate::End => {
-            // Whoever has an offer's key could still take the zone.
+            // An open offer would let the holder of its key take the zone after the revocation.
             let sql = "DELETE FROM zone_transfer_requests WHERE status = 'ACTIVE' AND made_with = $1";
             tx.run(sql, args![MadeWith::of(maker).0]).await?;
             let keys = find(tx, maker, default_pool).await?;
