@@ -47,7 +47,7 @@ impl ConfigCommand {
                 })
             }
             Self::Show(from) => super::print_stdout(from.show()?),
-            Self::Convert(from) => super::print_stdout(from.convert()?),
+            Self::Convert(from) => super::secret_output::print(from.convert()?),
             Self::Sample => super::print_stdout(Settings::sample()),
         }
     }

@@ -119,6 +119,7 @@ impl Backup {
     fn to_stdout(&self, config: &Settings, archive: Option<&Archive>) -> anyhow::Result<()> {
         ensure!(self.keep.is_none(), "--keep needs a folder");
         ensure!(!io::stdout().is_terminal(), "standard output is a terminal; redirect it");
+        super::secret_output::protect();
         let draft = Draft::in_folder(&std::env::temp_dir())?;
         fill(&draft, config, archive)?;
         let mut backup = File::open(draft.path())?;

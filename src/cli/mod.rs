@@ -33,6 +33,7 @@ mod notify;
 mod policy;
 mod pool;
 mod resolvers;
+mod secret_output;
 mod serve;
 mod service;
 mod sink;

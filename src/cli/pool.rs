@@ -144,7 +144,7 @@ impl PoolCommand {
                     match generate.file {
                         Some(path) => write_private(&path, &text)
                             .with_context(|| format!("failed to write {}", path.display()))?,
-                        None => super::print_stdout(text)?,
+                        None => super::secret_output::print(text)?,
                     }
                     Ok(())
                 })

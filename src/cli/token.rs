@@ -295,7 +295,7 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
         if is_implied {
             super::database_name::print_as("note", STATIC_NOTE);
         }
-        super::print_stdout(format_args!("{}\n", secret.reveal()))
+        super::secret_output::print(format_args!("{}\n", secret.reveal()))
     })
 }
 

@@ -300,6 +300,15 @@ impl Client {
     fn print(&self, json: &impl serde::Serialize, plain: impl FnOnce() -> String) -> anyhow::Result<()> {
         super::print_stdout(if self.json { output::pretty_json(json)? } else { plain() })
     }
+
+    fn print_secret(
+        &self,
+        json: &impl serde::Serialize,
+        plain: impl FnOnce() -> String,
+    ) -> anyhow::Result<()> {
+        super::secret_output::protect();
+        self.print(json, plain)
+    }
 }
 
 fn in_v2(path: &str) -> String {

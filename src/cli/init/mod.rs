@@ -180,7 +180,7 @@ impl Init {
         if has_backup_timer && systemd::enable_backups() {
             summary += summary::BACKUPS;
         }
-        super::print_stdout(summary)?;
+        super::secret_output::print(summary)?;
         self.start_or_say_how()
     }
 

@@ -141,7 +141,7 @@ impl Connection {
             for warning in &token.warnings {
                 crate::cli::warn(printable(warning));
             }
-            client.print(&token, || match &cloud {
+            client.print_secret(&token, || match &cloud {
                 Some(cloud) => cloud.yaml(&token.secret),
                 None => format!("{}\n", printable(&token.secret)),
             })

@@ -76,7 +76,7 @@ impl TransferKeyRequest {
                     "resource_id": zone.id,
                 });
                 let key = client.call::<KeyWithSecret>(Method::POST, "/tsigkeys", Some(body)).await?;
-                client.print(&key, || key.file())
+                client.print_secret(&key, || key.file())
             }),
             Self::Delete { zone, name, all_projects, api } => api.covering(all_projects).run(async |client| {
                 let id = client.zone(&zone).await?.id.clone();

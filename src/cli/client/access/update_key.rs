@@ -143,7 +143,7 @@ impl UpdateKeyRequest {
                         return client.print(&key, || fields(&key.json));
                     }
                     let key = client.call::<KeyWithSecret>(Method::POST, &collection, Some(body)).await?;
-                    client.print(&key, || if bind { key.file() } else { fields(&key.json) })
+                    client.print_secret(&key, || if bind { key.file() } else { fields(&key.json) })
                 })
             }
             Self::List { zone, selection, api } => api.covering(selection.all_projects).run(async |client| {

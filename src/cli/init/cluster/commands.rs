@@ -111,7 +111,7 @@ impl HostFiles {
         }
         let text = JoinFile::collect(&self.config_path, deployment, added)?.to_text()?;
         if file == Path::new("-") {
-            return print_stdout(text);
+            return crate::cli::secret_output::print(text);
         }
         let is_replaceable = !file.exists() || file.is_file() && read(file)?.contains("\"ordain_join_file\"");
         ensure!(is_replaceable, "{} exists, and is not a join file", file.display());

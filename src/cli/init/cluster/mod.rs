@@ -33,7 +33,7 @@ use crate::cli::{database_name, print_stdout, read, run_in_system, warn};
 const UNCHANGED: &str = "nothing was changed";
 
 pub(super) fn run(init: &Init) -> anyhow::Result<()> {
-    print_stdout(match &init.join {
+    crate::cli::secret_output::print(match &init.join {
         Some(file) => join::run(init, file)?,
         None => first::run(init)?,
     })?;

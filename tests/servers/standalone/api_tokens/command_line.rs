@@ -1,5 +1,7 @@
 //! `ordain token` over the API, and how it chooses between the API and the database.
 
+use std::fs::{File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -116,5 +118,36 @@ fn revocation_names_the_shared_and_offered_zones_of_the_project() {
         command.env("ORDAIN_URL", format!("http://{}", server.api())).env("ORDAIN_TOKEN", &admin.secret);
         let warnings = String::from_utf8(command.output().unwrap().stderr).unwrap();
         assert_eq!(names.map(|name| warnings.contains(name)), [true, true, false], "{arguments}: {warnings}");
+    }
+}
+
+#[test]
+fn file_that_gets_a_secret_is_not_readable_by_everyone() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::serve_natively(folder.path(), BY_TOKEN);
+    let admin = Holder::of_static(server.api(), &folder.path().join("ordain.toml"), "p1", "admin");
+    admin.zone("example.org.");
+    std::fs::write(folder.path().join("designate.conf"), "[DEFAULT]\n").unwrap();
+    let path = folder.path().join("output");
+    for (arguments, before, after) in [
+        ("token create ada", 0o644, 0o600),
+        ("token create bob --json", 0o664, 0o600),
+        ("token create for-a-group", 0o640, 0o640),
+        ("token create static --project p1 --config ordain.toml", 0o644, 0o600),
+        ("zone update-key create example.org certbot --names a.* --types TXT --bind", 0o644, 0o600),
+        ("zone transfer-key create example.org partner", 0o644, 0o600),
+        ("pool generate --config ordain.toml", 0o644, 0o600),
+        ("db backup - --config ordain.toml", 0o644, 0o600),
+        ("config convert --config-file designate.conf", 0o644, 0o600),
+        ("zone export example.org", 0o644, 0o644),
+    ] {
+        let file = File::create(&path).unwrap();
+        file.set_permissions(Permissions::from_mode(before)).unwrap();
+        let mut command = Command::new(program());
+        command.args(arguments.split(' ')).current_dir(folder.path()).env_clear().stdout(file);
+        command.env("ORDAIN_URL", format!("http://{}", server.api())).env("ORDAIN_TOKEN", &admin.secret);
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, after, "{arguments}");
     }
 }
