@@ -336,8 +336,7 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         assert_eq!(rusqlite::Connection::open(&database).unwrap().execute(sql, [state]).unwrap(), 1);
     };
     run(async {
-        let toml =
-            format!("database.url = 'sqlite:{}'\ndelegation.resolvers = ['127.0.0.1:9']", database.display());
+        let toml = format!("database.url = 'sqlite:{}'", database.display());
         let world = World::start(Spec::all_in_one().nameservers(1).with_toml(&toml)?).await?;
         set_pool(&world, &[NS1]).await?;
         let api = world.api();
@@ -362,6 +361,13 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         world.zone_reaches(zone, Status::Deleted).await?;
         assert!(found().await.ends_with("the zone example.org. is deleted"));
         api.post_empty(&format!("/v2/zones/{zone}/tasks/undelete")).await.succeeds();
+        assert_eq!(found().await, "");
+
+        // Without resolvers, a check forgets the verdict.
+        api.delete_recordset(zone, &api.lookup_recordset(zone, "*.example.org.", "A").await?.unwrap().id)
+            .await?;
+        assert!(found().await.contains("has no A or AAAA record"));
+        assert_eq!(api.in_zone(zone).read("/delegation").await["state"], "off");
         assert_eq!(found().await, "");
 
         // A real domain needs no check to count as delegated here.

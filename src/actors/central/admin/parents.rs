@@ -5,7 +5,7 @@
 //! check has just found in order.
 //!
 //! Invariants:
-//! - Without resolvers, nothing is looked up.
+//! - Without resolvers, nothing is looked up. A check then deletes the verdict, which nothing could correct.
 //! - Every check that gets an answer replaces the zone's verdict. One that gets none leaves it as it is.
 //! - Only zones of the default pool are in the findings. Another pool may hold the internal view of a public name.
 
@@ -163,6 +163,9 @@ impl CentralService {
     async fn check_parent(&self, cx: &Cx, zone: &Zone) -> Result<Verdict, Fault> {
         if awaits_transfer(zone) {
             return Ok(Verdict::unknown("the zone has not been transferred yet"));
+        }
+        if !self.parents.lookups.are_configured() {
+            self.store.transact(|tx| Box::pin(parent_verdicts::delete(tx, zone.id))).await?;
         }
         if let Some(verdict) = self.verdict_without_lookup(&zone.name) {
             return Ok(verdict);

@@ -122,11 +122,8 @@ impl Handle<DeleteZone> for CentralService {
                         return Err(refusals::catalog_is_read_only().into());
                     }
                     self.allow_zone(cx, Rule::DeleteZone, &zone)?;
-                    // Without resolvers, an outdated verdict on the delegation could never be corrected.
-                    if self.parents.lookups.are_configured() {
-                        let is_public = !is_private(&zone.name) && !is_reserved(&zone.name);
-                        writes::check_not_needed(tx, &zone, is_public).await?;
-                    }
+                    let is_public = !is_private(&zone.name) && !is_reserved(&zone.name);
+                    writes::check_not_needed(tx, &zone, is_public).await?;
                     let now = self.clock.now();
                     let deleting = writes::delete(tx, zone.clone(), cx.caller.flags, now).await?;
                     writes::mark_deletion(tx, &zone, now, &author(cx)).await?;

@@ -75,7 +75,8 @@ pub(super) async fn check_not_needed(
     if let Some(name) = ns_addresses::needed_name(tx, zone, is_public).await? {
         return Err(refusals::bad_request(&format!(
             "The zone has the address of the name server {name}, without which resolvers would lose all other zones. \
-             Take that name out of the pool first or, if the domain is not delegated here, have its delegation checked"
+             Take that name out of the pool first or, if the domain is not delegated here, have its delegation checked, \
+             which needs [delegation] resolvers"
         ))
         .into());
     }

@@ -52,6 +52,10 @@ pub async fn put(
     tx.run(sql, row).await.map(drop)
 }
 
+pub async fn delete(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+    tx.run("DELETE FROM parent_verdicts WHERE zone_id = $1", args![zone]).await.map(drop)
+}
+
 /// The names of up to `limit` served zones that have one of these problems. It reads no row of a healthy zone.
 pub async fn with_warning(
     tx: &mut dyn Tx,
