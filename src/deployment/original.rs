@@ -32,13 +32,26 @@ const THOROUGH: (u32, Duration) = (3, Duration::from_secs(1));
 const SAMPLED_ZONES: u32 = 5;
 const DRIVER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns a present or shown master at which another running deployment answers, with its answer. With
-/// `is_expected`, there is reason to expect one, so a lost datagram must not hide it.
+/// What the caller knows before a search.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Search {
+    /// There is reason to expect another deployment, so a lost datagram must not hide it.
+    pub(super) is_expected: bool,
+    /// No mdns runs on this database.
+    pub(super) is_alone: bool,
+}
+
+impl Search {
+    /// For a command, which may run beside its own server.
+    pub(super) const OF_COMMAND: Self = Self { is_expected: true, is_alone: false };
+}
+
+/// Returns a present or shown master at which another running deployment answers, with its answer.
 pub(super) async fn find(
     store: &Store,
     dependencies: &Dependencies,
     heartbeat_interval: Duration,
-    is_expected: bool,
+    Search { is_expected, is_alone }: Search,
 ) -> Result<Option<(HostPort, Beacon)>, StoreError> {
     let (id, _) = store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
     let Some(name) = &beacon::name(id.as_deref().unwrap_or_default()) else { return Ok(None) };
@@ -61,8 +74,8 @@ pub(super) async fn find(
     }
     let seen = join_all(asked).await;
     let (_, heartbeat) = store.read(|tx| Box::pin(deployment::beacon(tx))).await?;
-    let is_restored = identity.is_restored() && !identity.is_fail_over();
-    let own = Own { heartbeat, heartbeat_interval, is_restored };
+    let may_be_fresh_copy = is_alone || identity.is_restored() && !identity.is_fail_over();
+    let own = Own { heartbeat, heartbeat_interval, may_be_fresh_copy };
     Ok(seen.into_iter().flatten().find(|(_, beacon)| beacon.is_other_deployment(own)))
 }
 

@@ -22,7 +22,9 @@ pub fn detach<'a>(
 ) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
         let real = Dependencies::real();
-        if !force && let Some((at, _)) = original::find(store, &real, config.heartbeat_interval, true).await?
+        if !force
+            && let Some((at, _)) =
+                original::find(store, &real, config.heartbeat_interval, original::Search::OF_COMMAND).await?
         {
             return Err(BackupError::Refused(format!(
                 "a pool still leads to {at}, where another running deployment answers; give the pools name servers and \

@@ -225,7 +225,9 @@ async fn replace_original(settings: &Settings, store: &Store, print: Print<'_>) 
         )));
     }
     let real = Dependencies::real();
-    if let Some((at, _)) = original::find(store, &real, settings.heartbeat_interval, true).await? {
+    if let Some((at, _)) =
+        original::find(store, &real, settings.heartbeat_interval, original::Search::OF_COMMAND).await?
+    {
         return Err(BackupError::Refused(format!(
             "the original still answers at {at}, so nothing was changed; stop and disable it first"
         )));

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use ordain_config::{DatabaseUrl, TransportKind};
 use ordain_domain::service::guards::beacon;
 use ordain_domain::service::guards::fitness::{Reason, Unfit};
 use ordain_runtime::health::Condition;
@@ -31,16 +32,19 @@ impl Assembly {
         let known = move || async move { Ok(store.read(|tx| Box::pin(known_copy::original(tx))).await?) };
         let mut known = retry_with_backoff(condition, known).await?;
         let mut is_recorded = known.is_some();
+        // Such a process is the whole deployment, and its mdns has not read the database yet. A test world differs.
+        let is_alone = matches!(self.config.database.url, DatabaseUrl::SqliteFile(_))
+            && self.config.transport.kind != TransportKind::Amqp
+            && !self.config.is_for_testing;
         let mut first_seen = None;
         loop {
             if let Some(at) = &known {
                 self.report_copy(at, true);
             } else {
                 let (dependencies, interval) = (&self.dependencies, self.config.heartbeat_interval);
-                let is_expected = first_seen.is_some();
-                let find = move || async move {
-                    Ok(original::find(store, dependencies, interval, is_expected).await?)
-                };
+                let search = original::Search { is_expected: first_seen.is_some(), is_alone };
+                let find =
+                    move || async move { Ok(original::find(store, dependencies, interval, search).await?) };
                 let Some((at, seen)) = retry_with_backoff(condition, find).await? else { break };
                 let at = at.to_string();
                 if seen.heartbeat > *first_seen.get_or_insert(seen.heartbeat) {

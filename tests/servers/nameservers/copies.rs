@@ -43,12 +43,6 @@ impl Production {
         rusqlite::Connection::open(&file).unwrap().execute_batch(edit).unwrap();
         cloud.ordain.delete(&child).is(202);
         cloud.settle(&child, true);
-        let heartbeats = || cloud.ordain.read("/v2/service_statuses?service_name=mdns");
-        // A backup is recognised however new it is.
-        for _ in 0..if is_marked { 0 } else { 3 } {
-            let before = heartbeats();
-            until("a heartbeat that the copy lacks", || heartbeats() != before);
-        }
 
         let (api, dns) = (free_port(), free_port());
         let settings = format!(

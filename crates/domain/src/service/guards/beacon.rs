@@ -44,7 +44,7 @@ impl Beacon {
     /// True if another running deployment may be answering. Our own mdns can seem to be one for a moment, so only a
     /// later beacon with a newer heartbeat proves it.
     pub fn is_other_deployment(self, own: Own) -> bool {
-        (own.is_restored || self.heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
+        (own.may_be_fresh_copy || self.heartbeat > own.heartbeat.unwrap_or(NO_HEARTBEAT))
             && self.age < max_silence(own.heartbeat_interval)
     }
 
@@ -66,8 +66,8 @@ pub struct Own {
     pub heartbeat: Option<Timestamp>,
     pub heartbeat_interval: Duration,
     /// The database is a restored backup, and no central has acted on that yet. A fail-over does not count, because it can
-    /// happen during a rolling upgrade.
-    pub is_restored: bool,
+    /// happen during a rolling upgrade. Or no mdns runs on the database, so whichever answers has a copy of it.
+    pub may_be_fresh_copy: bool,
 }
 
 pub fn finding(at: &str, is_confirmed: bool) -> Finding {
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn only_a_deployment_that_writes_elsewhere_is_another_one() {
-        for (sighting, is_restored, expected) in [
+        for (sighting, may_be_fresh_copy, expected) in [
             (beacon(6, 0), true, true),
             (beacon(6, 29), false, true),
             // The original, a moment after the backup.
@@ -113,18 +113,19 @@ mod tests {
             let own = Own {
                 heartbeat: Some(Timestamp::from_micros(5)),
                 heartbeat_interval: Duration::from_secs(10),
-                is_restored,
+                may_be_fresh_copy,
             };
-            assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {is_restored}");
+            assert_eq!(sighting.is_other_deployment(own), expected, "{sighting:?} {may_be_fresh_copy}");
         }
     }
 
     #[test]
     fn mdns_on_a_database_without_heartbeats_is_our_own() {
-        let own = Own { heartbeat: None, heartbeat_interval: Duration::from_secs(10), is_restored: false };
+        let own =
+            Own { heartbeat: None, heartbeat_interval: Duration::from_secs(10), may_be_fresh_copy: false };
         let fresh = beacon(NO_HEARTBEAT.micros(), 0);
         assert!(!fresh.is_other_deployment(own));
-        assert!(fresh.is_other_deployment(Own { is_restored: true, ..own }));
+        assert!(fresh.is_other_deployment(Own { may_be_fresh_copy: true, ..own }));
         assert!(beacon(6, 0).is_other_deployment(own));
     }
 
