@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Only a version that was ACTIVE before and after the transfers is reported as different.
 //! - Whatever could not be compared is reported as such.
+//! - A zone that the database has lost is saved before it is removed.
 
 mod content;
 
@@ -32,7 +33,9 @@ use super::Dependencies;
 use super::original;
 use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::newer_copies;
+use crate::actors::central::repair::saving::Saver;
 use crate::actors::central::repair::serials::examine;
+use crate::actors::unconfirmed::Unconfirmed;
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
 use crate::dns::client::{PollAnswer, Signed, TransferLimits, poll_serial, served_keys};
 use crate::dns::tsig::{Key, SignedBy};
@@ -47,6 +50,7 @@ const MAX_TIMEOUTS: u32 = 8;
 #[derive(Debug)]
 pub struct Verifier {
     store: Store,
+    saver: Arc<Saver>,
     dependencies: Dependencies,
     config: WorkerConfig,
     pool: Pool,
@@ -112,6 +116,7 @@ impl Verifier {
             servers.push(Server { known: known.clone(), signer, tally: Mutex::default() });
         }
         Ok(Some(Self {
+            saver: Saver::new(dependencies.name_servers(config, &store, Unconfirmed::default())),
             store,
             dependencies,
             config: config.worker.clone(),
@@ -340,7 +345,12 @@ impl Verifier {
     }
 
     async fn list_targets(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
-        let search = original::find(&self.store, &self.dependencies, self.heartbeat_interval, true);
+        let search = original::find(
+            &self.store,
+            &self.dependencies,
+            self.heartbeat_interval,
+            original::Search::OF_COMMAND,
+        );
         if remove && let Some((at, _)) = search.await? {
             print(&format!("no zone is removed: this database is a copy of that of the deployment at {at}"));
             return Ok(1);
@@ -384,14 +394,17 @@ impl Verifier {
         for name in unknown {
             let mut outcome = Err(String::new());
             if let Some(backend) = remover {
+                let objection = self.saver.save_before_removal(&self.pool, &name).await?;
                 // A project may have created the zone since the list was read.
                 let again = self.store.read(|tx| Box::pin(published::find(tx, &name))).await?;
                 if !again.is_empty() {
                     continue;
                 }
-                let removed = backend
-                    .ensure_absent(&ZoneSpec { id: ZoneId::random(), name: name.clone() }, false)
-                    .await;
+                let zone = ZoneSpec { id: ZoneId::random(), name: name.clone() };
+                let removed = match objection {
+                    Some(objection) => Err(objection),
+                    None => backend.ensure_absent(&zone, false).await.map_err(|error| error.to_string()),
+                };
                 outcome = removed
                     .map(|_| String::from("; removed"))
                     .map_err(|error| format!("; not removed: {error}"));

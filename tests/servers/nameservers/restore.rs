@@ -197,3 +197,22 @@ fn verify_accepts_an_nsec3_zone_on_powerdns() {
     cloud.settle(&zone, false);
     assert!(cloud.command(&["pool", "verify"]).contains("1 zone shows no difference"));
 }
+
+#[test]
+fn verify_removes_no_zone_that_it_cannot_save() {
+    let settings = "worker.xfr.max_records = 1\n";
+    let cloud =
+        Deployment::start_with(None, settings, |mdns| vec![NameServer::start(Product::PowerDns, mdns)]);
+    let zone = create_zone(&cloud.ordain, "lost.example.");
+    cloud.settle(&zone, false);
+    let database = rusqlite::Connection::open(cloud.folder().join("ordain.db")).unwrap();
+    database
+        .execute_batch("PRAGMA foreign_keys = ON; DELETE FROM zones WHERE name = 'lost.example.'")
+        .unwrap();
+    let remove = || cloud.output(&["pool", "verify", "--remove-unknown"]);
+    let (passed, text) = remove();
+    assert!(!passed && text.contains("lacks; not removed: it could not be saved"), "{text}");
+    cloud.command(&["db", "recover", "lost.example.", "--dismiss"]);
+    let (passed, text) = remove();
+    assert!(passed && text.contains("lacks; removed"), "{text}");
+}

@@ -285,6 +285,7 @@ async fn second_server_gets_old_new_and_signed_zones() {
         .unwrap();
     let text = first.run(0, "pool verify --remove-unknown", "");
     assert!(text.contains("has lost.example.org., which the database lacks; removed"), "{text}");
+    assert!(first.run(0, "db recover", "").contains("lost.example.org."), "the zone must be saved first");
     until_async("the removal", async || ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty())
         .await;
     first.as_admin("zone delete example.net --wait");

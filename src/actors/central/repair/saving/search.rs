@@ -189,6 +189,28 @@ impl Saver {
         }
         Ok(())
     }
+
+    /// Saves a zone that the database lacks. Returns an objection if its removal from the servers could lose the only copy.
+    pub(crate) async fn save_before_removal(
+        &self,
+        pool: &Pool,
+        name: &Name,
+    ) -> Result<Option<String>, StoreError> {
+        let servers = with_own_copies(pool);
+        let Some(sighting) = newest(pool, name, &self.servers.serials(servers, name).await?) else {
+            let silent = servers.iter().find(|server| self.servers.is_silent(&server.at));
+            return Ok(silent.map(|server| format!("{} does not answer", server.at)));
+        };
+        let is_safe = || self.servers.store.read(|tx| Box::pin(is_saved_or_given_up(tx, &sighting)));
+        if !is_safe().await? {
+            self.transfer_and_store(&sighting).await?;
+        }
+        Ok((!is_safe().await?).then(|| {
+            format!(
+                "it could not be saved. `ordain db recover` says why, and with `{name} --dismiss` gives it up"
+            )
+        }))
+    }
 }
 
 /// A zone whose servers are to be asked.
@@ -226,6 +248,13 @@ async fn is_unexplained(tx: &mut dyn Tx, sighting: &Sighting) -> Result<bool, St
     Ok((earlier.is_unsaved || !earlier.has_any)
         && !deleted.iter().any(|last| last.is_at_least(serial))
         && zones::by_name(tx, name).await?.is_empty())
+}
+
+async fn is_saved_or_given_up(tx: &mut dyn Tx, sighting: &Sighting) -> Result<bool, StoreError> {
+    let Sighting { pool, ref name, serial, .. } = *sighting;
+    let deleted = recovered_zones::serials_of_deleted(tx, name).await?;
+    Ok(deleted.iter().any(|last| last.is_at_least(serial))
+        || recovered_zones::sightings(tx, pool, name, serial).await?.is_settled)
 }
 
 /// False for a serial of the new zone itself or of a deleted one, and for an import, which is meant to replace a copy.
