@@ -80,6 +80,12 @@ pub(super) fn sqlite_scripts() -> impl Iterator<Item = (i32, &'static str)> {
     (1..).zip(ALL.iter().map(|files| files.sqlite))
 }
 
+/// The names of the tables that any version creates on PostgreSQL.
+pub(crate) fn postgres_tables() -> impl Iterator<Item = &'static str> {
+    let statements = ALL.iter().flat_map(|files| files.postgres.split("CREATE TABLE ").skip(1));
+    statements.filter_map(|statement| statement.split_whitespace().next())
+}
+
 pub(super) fn sqlite_runner() -> Result<Runner, Error> {
     runner(|files| files.sqlite)
 }

@@ -51,6 +51,20 @@ async fn hosts_answer_from_memory_until_a_restore_has_finished() {
 
     empty(&url).await;
     run("pg_restore", &["--section=pre-data", "--section=data"]);
+    // With `--jobs`, the last foreign key can be there before a large table is complete.
+    let restore_part = |is_early: bool| {
+        let is_chosen = |line: &&str| {
+            ["CONSTRAINT public zones ", "CONSTRAINT public zone_versions "]
+                .iter()
+                .any(|one| line.contains(one))
+                && !line.contains("FK CONSTRAINT public zones ")
+        };
+        let part = hosts[0].path("list");
+        let lines = Vec::from_iter(list.lines().filter(|line| is_chosen(line) == is_early));
+        std::fs::write(&part, lines.join("\n")).unwrap();
+        run("pg_restore", &["--section=post-data", "--use-list", part.to_str().unwrap()]);
+    };
+    restore_part(true);
     // A process that starts now reads the database afresh.
     processes[0].stop();
     processes[0].start_again();
@@ -58,7 +72,7 @@ async fn hosts_answer_from_memory_until_a_restore_has_finished() {
         process.until_health(|report| report.contains("pg_restore"));
     }
     assert!(hosts[1].ask("ns1.example.org.", RecordType::A).await.is_ok());
-    run("pg_restore", &["--section=post-data"]);
+    restore_part(false);
     processes.iter_mut().for_each(Part::until_ready);
     hosts[0].as_admin("record set example.org www A 192.0.2.1 --wait").unwrap();
 }

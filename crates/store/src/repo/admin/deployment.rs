@@ -10,6 +10,7 @@ use ordain_domain::time::Timestamp;
 
 use crate::driver::{Dialect, Tx};
 use crate::error::StoreError;
+use crate::migration_files::postgres_tables;
 use crate::repo::admin::statuses;
 use crate::repo::identity::{self, Identity};
 use crate::repo::known_copy;
@@ -40,9 +41,10 @@ pub async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> {
 /// yet count.
 ///
 /// A database into which a dump is being restored counts as empty. Such a restore commits table by table, and creates
-/// the foreign keys last, by their names. `zone_versions` has the last of those.
+/// the foreign keys last, by their names. `zone_versions` has the last of those. With `--jobs` the order is open, but a
+/// table gets its primary key only after its rows.
 pub async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
-    let Some(mut schema) = tx.row(whole_schema(tx.dialect()), args![]).await? else {
+    let Some(mut schema) = whole_schema(tx).await? else {
         return Ok(DatabaseIdentity { has_zones: Some(false), ..DatabaseIdentity::default() });
     };
     let id = if schema.int("ids")? > 0 {
@@ -58,19 +60,23 @@ pub async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
 
 /// False without Ordain's schema, and while a dump is being restored.
 pub async fn is_whole(tx: &mut dyn Tx) -> Result<bool, StoreError> {
-    Ok(tx.row(whole_schema(tx.dialect()), args![]).await?.is_some())
+    Ok(whole_schema(tx).await?.is_some())
 }
 
-/// A query that has a row only if the schema is complete. `ids` is 0 for a schema without the table `deployment`.
-const fn whole_schema(dialect: Dialect) -> &'static str {
-    match dialect {
+/// Returns a row only if the schema is complete. Its `ids` is 0 for a schema without the table `deployment`.
+async fn whole_schema(tx: &mut dyn Tx) -> Result<Option<Row>, StoreError> {
+    match tx.dialect() {
         Dialect::Postgres => {
-            "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
-             FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f'"
+            let sql = "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
+                       FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f' \
+                       AND NOT EXISTS (SELECT 1 FROM unnest(string_to_array($1, ' ')) name \
+                       WHERE NOT (SELECT relhasindex FROM pg_class WHERE oid = to_regclass(name)))";
+            tx.row(sql, args![Vec::from_iter(postgres_tables()).join(" ")]).await
         }
         Dialect::Sqlite => {
-            "SELECT (SELECT COUNT(*) FROM sqlite_master WHERE name = 'deployment') AS ids \
-             FROM sqlite_master WHERE name = 'zone_versions'"
+            let sql = "SELECT (SELECT COUNT(*) FROM sqlite_master WHERE name = 'deployment') AS ids \
+                       FROM sqlite_master WHERE name = 'zone_versions'";
+            tx.row(sql, args![]).await
         }
     }
 }
