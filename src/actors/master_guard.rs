@@ -72,6 +72,11 @@ impl MasterGuard {
         &self.remedy
     }
 
+    /// True if `[worker.xfr] allow_masters` is set.
+    pub const fn has_list(&self) -> bool {
+        self.listed.is_some()
+    }
+
     pub async fn rule(&self, pools: &[Pool]) -> MasterRule {
         let listed = self.listed.clone();
         if self.has_open_defaults {

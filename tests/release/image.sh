@@ -43,7 +43,8 @@ migrates_into_postgres() {
     until_true "${mariadb[@]}" --execute 'CREATE DATABASE designate CHARACTER SET utf8'
     cat tests/support/programs/designate_schema.sql <(echo 'SET @mdns = 1, @closed = 1;') tests/servers/standalone/migrate/dump.sql |
         "${mariadb[@]}" --default-character-set utf8 designate
-    printf '[storage:sqlalchemy]\nconnection = %s\n' "$url" >"$work/designate/postgres.conf"
+    printf '[storage:sqlalchemy]\nconnection = %s\n[service:worker]\nallow_masters = 127.0.0.1\n' "$url" \
+        >"$work/designate/postgres.conf"
     chown 10053 "$work/designate/postgres.conf"
 
     inside ordain migrate designate --config-file /etc/designate/postgres.conf \

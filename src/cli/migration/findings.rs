@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 pub(crate) enum Severity {
     /// The migration goes on. Something is served differently, or needs the operator's attention.
     Warning,
-    /// Data would be lost or could not be verified.
+    /// Data would be lost or could not be verified, or a zone would go offline.
     Error,
 }
 
@@ -67,16 +67,18 @@ impl<'a> Findings<'a> {
     }
 
     pub(super) fn warn(&self, subject: impl Display, message: impl Display) {
-        self.summary.lock().warnings += 1;
         self.report(Severity::Warning, subject, message);
     }
 
     pub(super) fn error(&self, subject: impl Display, message: impl Display) {
-        self.summary.lock().errors += 1;
         self.report(Severity::Error, subject, message);
     }
 
-    fn report(&self, severity: Severity, subject: impl Display, message: impl Display) {
+    pub(super) fn report(&self, severity: Severity, subject: impl Display, message: impl Display) {
+        match severity {
+            Severity::Warning => self.summary.lock().warnings += 1,
+            Severity::Error => self.summary.lock().errors += 1,
+        }
         let (subject, message) = (subject.to_string(), message.to_string());
         self.observer.finding(&Finding { severity, subject, message });
     }

@@ -20,7 +20,7 @@ use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
 use super::catalogs::{Catalog, SourceCatalog};
-use super::findings::Findings;
+use super::findings::{Findings, Severity};
 use super::keys::Keys;
 use super::source::{Source, SourceRow};
 use super::{MigrationError, drivers};
@@ -205,24 +205,36 @@ fn check_config(pools: &[Pool], config: &Settings, keys: &Keys, findings: &Findi
     }
     for pool in pools {
         let subject = format!("pool {}", pool.name);
-        if pool.id != default && !keys.all.iter().any(|key| key.resource_id == pool.id.uuid()) {
+        let has_key = keys.all.iter().any(|key| key.resource_id == pool.id.uuid());
+        if pool.id != default && !has_key {
             findings.warn(&subject, "accepts no new zones until it has a TSIG key of scope POOL");
         }
+        // Without a key, a refused transfer is certain.
+        let refusal =
+            if has_key || config.mdns.query_enforce_tsig { Severity::Warning } else { Severity::Error };
         let notified = pool.targets.iter().filter_map(|target| target.options.get("host"));
         let polled = pool.nameservers.iter().map(|server| &server.at.host);
         let hosts = notified.chain(polled).chain(pool.also_notifies.iter().map(|server| &server.at.host));
+        let transferring = pool.targets.iter().filter(|target| target.is_transferring());
+        let transferring = Vec::<IpAddr>::from_iter(
+            transferring.filter_map(|target| target.options.get("host")?.parse().ok()),
+        );
         for address in hosts.filter_map(|host| host.parse().ok()).collect::<BTreeSet<IpAddr>>() {
             let is_listed = config.mdns.allow_transfer.iter().any(|network| network.contains(address));
             if !is_listed && !config.mdns.allow_pool_servers {
-                findings
-                    .warn(&subject, format!("[mdns] allow_transfer does not include its server {address}"));
+                let severity = if transferring.contains(&address) { refusal } else { Severity::Warning };
+                findings.report(
+                    severity,
+                    &subject,
+                    format!("[mdns] allow_transfer does not include its server {address}"),
+                );
             }
         }
         if config.mdns.allow_pool_servers && config.mdns.allow_transfer.is_empty() {
             for target in pool.targets.iter().filter(|target| target.has_unknown_sources()) {
                 let problem =
                     "transfers from addresses that the pool does not name; list them in allow_transfer";
-                findings.warn(&subject, format!("its {} target {problem}", target.driver));
+                findings.report(refusal, &subject, format!("its {} target {problem}", target.driver));
             }
         }
         let masters = pool.targets.iter().flat_map(|target| &target.masters);

@@ -29,7 +29,7 @@ pub(super) use self::index::ZoneIndex;
 use self::recordset::{Converted, MANAGED_COLUMNS, SourceSet};
 use self::serials::Poller;
 use super::MigrationError;
-use super::findings::Findings;
+use super::findings::{Findings, Severity};
 use super::keys::Keys;
 use super::pools::Pools;
 use super::source::Source;
@@ -88,7 +88,7 @@ pub(super) async fn copy(
     Ok(())
 }
 
-/// Warns of each secondary zone that no worker would refresh.
+/// Reports each secondary zone that no worker would refresh. That is an error, unless the operator has listed masters.
 async fn check_masters(cx: &Context<'_>, drafts: &[Draft]) {
     let zones = Vec::from_iter(
         drafts.iter().map(|draft| &draft.zone).filter(|zone| zone.kind == ZoneKind::Secondary),
@@ -105,7 +105,8 @@ async fn check_masters(cx: &Context<'_>, drafts: &[Draft]) {
         if rule.refuses_all(&of_zone) {
             let problem =
                 format!("would expire, because none of {of_zone:?} may be a master; {}", cx.masters.remedy());
-            cx.findings.warn(format!("zone {}", zone.name), problem);
+            let severity = if cx.masters.has_list() { Severity::Warning } else { Severity::Error };
+            cx.findings.report(severity, format!("zone {}", zone.name), problem);
         }
     }
 }

@@ -78,12 +78,16 @@ async fn errors_are_listed_and_stop_the_migration_unless_forced() {
 }
 
 #[tokio::test]
-async fn internal_master_is_a_warning() {
+async fn internal_master_is_an_error_unless_masters_are_listed() {
     let moved = Move::new().await;
     let config = std::fs::read_to_string(&moved.config).unwrap();
-    std::fs::write(&moved.config, config.replace("worker.xfr.allow_masters", "#")).unwrap();
-    let expected = ["warning: zone secondary.example.: would expire", "[worker.xfr] allow_masters = "];
-    assert_lines(&moved.migrate(0, &["--dry-run"]), &expected);
+    for (line, code, severity) in
+        [("#", 1, "error"), ("worker.xfr.allow_masters = ['203.0.113.99/32'] #", 0, "warning")]
+    {
+        std::fs::write(&moved.config, config.replace("worker.xfr.allow_masters", line)).unwrap();
+        let expiry = format!("{severity}: zone secondary.example.: would expire");
+        assert_lines(&moved.migrate(code, &["--dry-run"]), &[&expiry, "[worker.xfr] allow_masters = "]);
+    }
 }
 
 #[tokio::test]
@@ -244,4 +248,22 @@ async fn schema_that_an_earlier_release_began_is_completed() {
     assert_eq!(moved.number("SELECT max(version) FROM refinery_schema_history"), 12);
     moved.migrate(0, &[]);
     assert_eq!(moved.number(ZONES), 6);
+}
+
+#[tokio::test]
+async fn target_that_may_not_transfer_is_an_error_unless_it_can_sign() {
+    let moved = Move::new().await;
+    let config = std::fs::read_to_string(&moved.config).unwrap();
+    let rows = "DELETE FROM tsigkeys WHERE scope = 'POOL'; UPDATE pool_targets SET type = 'pdns4';
+        UPDATE pool_target_options SET value = '127.0.0.9' WHERE `key` = 'host';
+        INSERT INTO pool_target_options (pool_target_id, `key`, value)
+            SELECT id, 'api_endpoint', 'http://127.0.0.9:9' FROM pool_targets";
+    moved.source.run(rows).await;
+    for (is_enforced, code, severity) in [(false, 1, "error"), (true, 0, "warning")] {
+        let lines = format!("mdns.allow_transfer = ['127.0.0.1']\nmdns.query_enforce_tsig = {is_enforced}\n");
+        std::fs::write(&moved.config, lines + &config).unwrap();
+        let line =
+            format!("{severity}: pool default: [mdns] allow_transfer does not include its server 127.0.0.9");
+        assert_lines(&moved.migrate(code, &["--dry-run"]), &[&line]);
+    }
 }
