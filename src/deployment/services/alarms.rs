@@ -33,10 +33,11 @@ impl Assembly {
     /// Checks the age of the last backup, if backups are expected.
     pub(super) fn watch_backups(&self, store: &Store) {
         let Some(max_age) = self.config.max_backup_age() else { return };
+        let awaits_zone = self.config.backups_await_a_zone();
         let (clock, interval) = (self.dependencies.clock, self.check_interval());
         let task = Periodic::new("backup check", Cadence::exact(interval), store.clone(), move |store, _| {
             Box::pin(async move {
-                check_backup(store, max_age, interval, clock.now()).await?;
+                check_backup(store, max_age, awaits_zone, interval, clock.now()).await?;
                 Ok(Next::AtTick)
             })
         });

@@ -125,7 +125,7 @@ async fn gather(settings: &Settings) -> anyhow::Result<(Vec<Finding>, Details)> 
 }
 
 fn backup_remark(settings: &Settings) -> &'static str {
-    match settings.max_backup_age() {
+    match settings.max_backup_age().filter(|_| !settings.backups_await_a_zone()) {
         Some(_) => {
             "; `ordain db backup FOLDER` makes one, and ordain-db-backup.timer does so every night once it is enabled"
         }

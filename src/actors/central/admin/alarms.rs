@@ -160,13 +160,15 @@ enum BackupState {
 }
 
 /// Raises or clears the alarm for an overdue backup. It is called every `interval`, and `own` is this host's time.
+/// With `awaits_zone`, no backup is expected before the first primary zone.
 pub(crate) async fn check_backup(
     store: &Store,
     max_age: Duration,
+    awaits_zone: bool,
     interval: Duration,
     own: Timestamp,
 ) -> Result<(), StoreError> {
-    let failure = match store.read(|tx| Box::pin(backup_state(tx, max_age, own))).await? {
+    let failure = match store.read(|tx| Box::pin(backup_state(tx, max_age, awaits_zone, own))).await? {
         BackupState::Unchanged => return Ok(()),
         BackupState::NewlyExpected(now) => {
             return store.transact(|tx| Box::pin(backups::expect(tx, now))).await;
@@ -178,10 +180,16 @@ pub(crate) async fn check_backup(
     store.transact(|tx| Box::pin(store_result(tx, BACKUP, failure, own))).await
 }
 
-async fn backup_state(tx: &mut dyn Tx, max_age: Duration, own: Timestamp) -> Result<BackupState, StoreError> {
+async fn backup_state(
+    tx: &mut dyn Tx,
+    max_age: Duration,
+    awaits_zone: bool,
+    own: Timestamp,
+) -> Result<BackupState, StoreError> {
     let now = statuses::now(tx, own).await?;
     let Some(expected) = backups::expected_since(tx).await? else {
-        return Ok(BackupState::NewlyExpected(now));
+        let is_expected = !awaits_zone || backups::has_primary_zone(tx).await?;
+        return Ok(if is_expected { BackupState::NewlyExpected(now) } else { BackupState::Unchanged });
     };
     // The age counts from the last restore at the earliest, because a restored database knows only of the backups
     // before the one that it came from.
@@ -194,4 +202,30 @@ async fn backup_state(tx: &mut dyn Tx, max_age: Duration, own: Timestamp) -> Res
     // renewing it.
     let has_expired = alarms::recorded(tx).await?.get(BACKUP).is_some_and(|at| *at <= now);
     Ok(if has_expired { BackupState::Recovered } else { BackupState::Unchanged })
+}
+
+#[cfg(test)]
+mod tests {
+    use ordain_domain::zone::{Zone, ZoneKind};
+    use ordain_store::fixtures::{at, zone};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn backups_can_await_the_first_primary_zone() {
+        for (kind, awaits_zone, is_expected) in [
+            (ZoneKind::Secondary, true, false),
+            (ZoneKind::Secondary, false, true),
+            (ZoneKind::Primary, true, true),
+        ] {
+            let store = Store::open("sqlite::memory:").await.unwrap();
+            store.migrate().await.unwrap();
+            let only = &Zone { kind, ..zone("example.org.") };
+            store.transact(|tx| Box::pin(zones::insert(tx, only, at(1)))).await.unwrap();
+            let day = Duration::from_secs(86_400);
+            check_backup(&store, day, awaits_zone, day, at(2)).await.unwrap();
+            let since = store.read(|tx| Box::pin(backups::expected_since(tx))).await.unwrap();
+            assert_eq!(since.is_some(), is_expected, "{kind:?} {awaits_zone}");
+        }
+    }
 }

@@ -35,3 +35,8 @@ pub async fn expect(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
                DO UPDATE SET expected_since = COALESCE(backups.expected_since, excluded.expected_since)";
     tx.run(sql, args![now]).await.map(drop)
 }
+
+pub async fn has_primary_zone(tx: &mut dyn Tx) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM zones WHERE deleted = '0' AND kind = 'PRIMARY' LIMIT 1";
+    Ok(tx.row(sql, args![]).await?.is_some())
+}
