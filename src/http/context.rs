@@ -57,6 +57,7 @@ pub(super) struct Ctx {
     own_token: Option<StaticTokenId>,
     /// Base URL for links.
     pub(super) base: String,
+    pub(super) version: actix_web::http::Version,
     /// The client's connection, if the request came over one.
     pub(super) connection: Option<Arc<Connection>>,
     pub(super) slot: Arc<Slot>,
@@ -197,6 +198,7 @@ impl Ctx {
         Ok(Self {
             base: api.link_base(request),
             api: api.clone(),
+            version: request.version(),
             connection: request.conn_data().cloned(),
             cx,
             query,

@@ -319,17 +319,18 @@ fn stalled_sign_in_times_out() {
 }
 
 #[test]
-fn export_is_chunked_only_for_http_1_1() {
+fn export_has_chunks_or_for_http_1_0_a_length() {
     run_threaded(async {
         let server = listen(ApiSettings::default()).await;
         let path = format!("/v2/zones/tasks/exports/{}/export", uuid::Uuid::nil());
         for (version, connection, body) in
-            [("1.0", "keep-alive", "; file"), ("1.1", "close", "6\r\n; file\r\n0\r\n\r\n")]
+            [("1.0", "close", "; file"), ("1.1", "close", "6\r\n; file\r\n0\r\n\r\n")]
         {
             let request = format!("GET {path} HTTP/{version}\r\nHost: a\r\nConnection: {connection}\r\n\r\n");
             let answer = exchange(server.at, request.as_bytes()).await;
             assert_eq!(answer.split_once("\r\n\r\n").unwrap().1, body, "{answer}");
             assert_eq!(answer.contains("chunked"), version == "1.1", "{answer}");
+            assert_eq!(answer.contains("content-length: 6"), version == "1.0", "{answer}");
         }
     });
 }

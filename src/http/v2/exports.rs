@@ -2,12 +2,14 @@
 //!
 //! Invariants:
 //! - A file is a consistent snapshot of the zone, although it is read in chunks. Only one chunk is buffered.
-//! - If a read fails midway, the connection is aborted so that the client cannot mistake the file for complete.
+//! - If a read fails midway, the connection is aborted so that the client cannot mistake the file for complete. HTTP/1.0
+//!   could not show that, so there the whole file is read first, with a [permit](Ctx::large_body_permit).
 
 use std::future::ready;
 use std::rc::Rc;
 
 use actix_web::HttpResponse;
+use actix_web::http::Version;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use ordain_domain::ids::{ProjectId, TaskId, ZoneId};
@@ -85,6 +87,9 @@ async fn file(DnsCtx(ctx): DnsCtx, path: ExportPath) -> HandlerResult {
 /// Streams a zone file from central.
 pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> HandlerResult {
     let first = ctx.central(ReadExport { of, after: None }).await?;
+    let is_buffered = ctx.version == Version::HTTP_10;
+    let _permit =
+        if is_buffered && first.next.is_some() { Some(ctx.large_body_permit().await?) } else { None };
     let ctx = Rc::new(ctx);
     let rest = stream::try_unfold(first.next, move |after| {
         let ctx = Rc::clone(&ctx);
@@ -95,9 +100,14 @@ pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> HandlerResult {
         }
     });
     let parts = stream::once(ready(Ok(first.text))).chain(rest);
+    let mut response = HttpResponse::Ok();
+    response.content_type("text/dns; charset=UTF-8");
+    if is_buffered {
+        return Ok(response.body(parts.try_collect::<String>().await?));
+    }
     // An empty chunk would terminate the chunked response.
     let parts = parts.try_filter(|text| ready(!text.is_empty())).map_ok(Bytes::from);
-    Ok(HttpResponse::Ok().content_type("text/dns; charset=UTF-8").streaming(parts))
+    Ok(response.streaming(parts))
 }
 
 /// Reads the next chunk. Retries with backoff on any central instance, because the response has already started.
