@@ -28,6 +28,7 @@ pub(super) fn check(settings: &Settings, services: &[ServiceName]) -> Report {
         .into_iter()
         .chain(authentication)
         .chain(tasks)
+        .chain(rate_limit(settings).filter(|_| services.contains(&ServiceName::Mdns)))
         .collect()
 }
 
@@ -105,6 +106,21 @@ fn authentication(settings: &Settings) -> Report {
     }
 }
 
+/// Reports a name server that may face the internet, and answers any number of forged queries.
+fn rate_limit(Settings { mdns, .. }: &Settings) -> Option<Report> {
+    let is_open =
+        mdns.answer_queries && !mdns.query_enforce_tsig && mdns.rate_limit.responses_per_second == 0;
+    let address =
+        mdns.listen.iter().find(|address| is_open && address.port() == 53 && !address.ip().is_loopback())?;
+    Some(Report::problem(
+        Check::RateLimit,
+        format!(
+            "the name server at {address} has no rate limit, so forged queries can make it flood a third party"
+        ),
+        "set [mdns.rate_limit] responses_per_second = 100, and list your own networks in `exempt`",
+    ))
+}
+
 /// Whether the transport, the database and the coordinator suit the services.
 fn layout(settings: &Settings, services: &[ServiceName]) -> Report {
     let mut report = Report::default();
@@ -148,6 +164,22 @@ mod tests {
     use ordain_config::TaskName;
 
     use super::*;
+
+    #[test]
+    fn name_server_on_port_53_needs_a_rate_limit() {
+        for (listen, limit, is_reported) in [
+            ("0.0.0.0:53", 0, true),
+            ("0.0.0.0:53", 100, false),
+            ("127.0.0.1:53", 0, false),
+            ("0.0.0.0:5354", 0, false),
+        ] {
+            let mut settings = Settings::default();
+            settings.mdns.listen = vec![listen.parse().unwrap()];
+            settings.mdns.rate_limit.responses_per_second = limit;
+            let report = check(&settings, &[ServiceName::Mdns]).to_string();
+            assert_eq!(report.contains("has no rate limit"), is_reported, "{listen} {limit}");
+        }
+    }
 
     #[test]
     fn list_of_tasks_without_recovery_is_reported_where_a_producer_may_run() {

@@ -45,6 +45,10 @@ pub(super) async fn check_keys(process: &Process<'_>) -> Report {
         Err(error) => return Report::unanswered(SECRETS, format!("they could not all be read: {error}")),
     };
     let report: Report = problems.into_iter().map(Report::from).collect();
+    if process.settings.secrets.keys.is_empty() {
+        return report
+            .or_passed(SECRETS, "there are no [secrets] keys, so the database's secrets are not encrypted");
+    }
     report.or_passed(SECRETS, "[secrets] keys agree with the database")
 }
 

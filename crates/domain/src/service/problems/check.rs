@@ -152,6 +152,7 @@ checks! {
         Layout "layout";
         Masters "masters";
         Pools "pools";
+        RateLimit "rate limit";
         Secrets "secrets";
         SingleSignOn "single sign-on";
         Transfers "transfers";
