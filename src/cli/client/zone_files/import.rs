@@ -165,12 +165,18 @@ impl Run<'_> {
             batch.zones.push(local);
         }
         imported.extend(self.import_batch(batch, &bar).await?);
-        let repeated = worth_repeating(&names, &imported);
+        let mut repeated = worth_repeating(&names, &imported);
         if !repeated.is_empty() {
             bar.suspend(|| {
                 note("Trying the refused child zones again, now that their parents are imported.");
             });
-            tokio::time::sleep(CACHED_FAILURE).await;
+            let pause = async {
+                tokio::time::sleep(CACHED_FAILURE).await;
+                Ok(())
+            };
+            if self.interrupt.ends(pause).await.is_err() {
+                repeated.clear();
+            }
         }
         for index in repeated {
             let subject = subjects.get(index).filter(|path| !self.source.is_files() || path.is_file());
