@@ -183,7 +183,7 @@ pub fn foreign_finding(location: &str) -> Finding {
 pub fn empty_replacement_finding(location: &str, is_postgres: bool) -> Finding {
     let fix = if is_postgres {
         "run `ordain db restore FILE` with the newest backup, as from /var/lib/ordain/backups, or load a dump with \
-         `pg_restore` (without --jobs). This host then resumes. If [database] url is wrong, correct it. Without a \
+         `pg_restore`. This host then resumes. If [database] url is wrong, correct it. Without a \
          backup, run `ordain db accept-empty` here"
     } else {
         "stop Ordain, and run `ordain db restore FILE`. If [database] url is wrong, correct it. Without a backup, \

@@ -41,8 +41,8 @@ pub async fn set_id(tx: &mut dyn Tx, id: &str) -> Result<(), StoreError> {
 /// yet count.
 ///
 /// A database into which a dump is being restored counts as empty. Such a restore commits table by table, and creates
-/// the foreign keys last, by their names. `zone_versions` has the last of those. With `--jobs` the order is open, but a
-/// table gets its primary key only after its rows.
+/// the foreign keys last, by their names. `zone_versions` has the last of those. With `--jobs` the order is open, so the
+/// restore's sessions must have ended. If it was aborted, a table without an index shows that rows may be missing.
 pub async fn contents(tx: &mut dyn Tx) -> Result<DatabaseIdentity, StoreError> {
     let Some(mut schema) = whole_schema(tx).await? else {
         return Ok(DatabaseIdentity { has_zones: Some(false), ..DatabaseIdentity::default() });
@@ -70,7 +70,9 @@ async fn whole_schema(tx: &mut dyn Tx) -> Result<Option<Row>, StoreError> {
             let sql = "SELECT (SELECT COUNT(*) FROM pg_class WHERE oid = to_regclass('deployment')) AS ids \
                        FROM pg_constraint WHERE conrelid = to_regclass('zone_versions') AND contype = 'f' \
                        AND NOT EXISTS (SELECT 1 FROM unnest(string_to_array($1, ' ')) name \
-                       WHERE NOT (SELECT relhasindex FROM pg_class WHERE oid = to_regclass(name)))";
+                       WHERE NOT (SELECT relhasindex FROM pg_class WHERE oid = to_regclass(name) AND relkind = 'r')) \
+                       AND NOT EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
+                       AND application_name = 'pg_restore')";
             tx.row(sql, args![Vec::from_iter(postgres_tables()).join(" ")]).await
         }
         Dialect::Sqlite => {
