@@ -9,7 +9,8 @@ use super::value::args;
 use super::{StoreError, Tx};
 
 /// The tables whose rows give access, each with its name for people and the expression that names a row.
-const ACCESS_TABLES: [(&str, &str, &str); 4] = [
+const ACCESS_TABLES: [(&str, &str, &str); 5] = [
+    ("static_tokens", "static tokens", "name"),
     ("api_tokens", "tokens", "name || ' of project ' || project_id"),
     (
         "update_keys",
