@@ -22,7 +22,7 @@ pub(super) struct Recover {
     /// Give up the zone's version. Without a zone, end the report of all that needs no decision.
     #[arg(long, group = "decision")]
     dismiss: bool,
-    /// The owner of a zone that only an outside name server had.
+    /// The owner of an unsigned zone that only an outside name server had. Without other projects, the default is admin.
     #[arg(long, requires = "apply")]
     project: Option<String>,
     /// Apply a signed version although its keys are lost. The zone fails validation while its parent has their DS records.

@@ -5,15 +5,18 @@ use std::collections::BTreeSet;
 
 use ordain_config::Settings;
 use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::newer_copy::breaks_validation;
 use ordain_domain::ids::ProjectId;
 use ordain_domain::suggestion::{printable, suggest};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::edit_id::EditId;
-use ordain_domain::zone::recovery::Outcome;
+use ordain_domain::zone::recovery::{Outcome, Served};
 use ordain_runtime::clock::Clock;
+use ordain_store::repo::admin::trouble;
+use ordain_store::repo::ledger::states::Signing;
 use ordain_store::repo::recovered_zones::{self, Dismissed, Saved};
-use ordain_store::repo::{key_holds, recovery};
-use ordain_store::{Store, StoreError};
+use ordain_store::repo::{key_holds, ledger, recovery};
+use ordain_store::{Store, StoreError, Tx};
 
 use super::recover_from_deposit;
 use crate::actors::central::recovery::{Failure, Recovery};
@@ -22,12 +25,15 @@ use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::backups::Print;
 use crate::deployment::{Dependencies, deposit};
 
+/// The project of the token that `ordain init` makes.
+pub(in crate::deployment) const ADMIN_PROJECT: &str = "admin";
+
 /// Which saved versions are applied, and how.
 #[derive(Debug, Clone, Default)]
 pub struct Choice {
     /// `None` for all zones.
     pub zone: Option<Name>,
-    /// The owner of a zone whose version names none.
+    /// The owner of a zone whose version names none. The default is the administrator's project, on a site without others.
     pub project: Option<ProjectId>,
     /// A signed version is applied even if the database lacks its keys.
     pub accepts_key_loss: bool,
@@ -50,10 +56,17 @@ pub(in crate::deployment) async fn apply(
     let edit = EditId::random();
     let mut applied = Vec::new();
     let mut refused = 0;
+    let admin = &ProjectId::new(ADMIN_PROJECT);
+    let has_tenants = store.read(|tx| Box::pin(trouble::has_other_project(tx, admin))).await?;
+    let default_owner = choice.project.as_ref().or_else(|| (!has_tenants).then_some(admin));
     for Saved { mut gap, host, mut served, .. } in versions(store, choice, since).await? {
-        let name = served.name.clone();
+        let (name, saved_id) = (served.name.clone(), served.id);
         gap.edit = edit;
-        let assumed = choice.project.as_ref().filter(|_| served.project.is_none());
+        if let Some(Signing { zone, project, .. }) = store.read(|tx| Box::pin(signer_of(tx, &served))).await?
+        {
+            (served.id, served.project) = (zone, project);
+        }
+        let assumed = default_owner.filter(|_| served.project.is_none());
         served.project = served.project.or_else(|| assumed.cloned());
         served.is_signed &= !choice.accepts_key_loss;
         match (Recovery { store, clock: Clock::system(), gap, host: &host }).apply(&served).await {
@@ -65,7 +78,7 @@ pub(in crate::deployment) async fn apply(
                 if let Some(hold) = store.read(|tx| Box::pin(key_holds::in_force(tx, served.id))).await? {
                     print(&format!("warning: {name} is not published yet: {}", hold.describe()));
                 }
-                applied.push((gap, served.id));
+                applied.push((gap, [saved_id, served.id]));
             }
             Err(Failure::Store(error)) if error.may_pass() => return Err(error),
             Err(failure) => {
@@ -75,11 +88,13 @@ pub(in crate::deployment) async fn apply(
             }
         }
     }
-    for &(gap, zone) in &applied {
+    for &(gap, ids) in &applied {
         Recovery { store, clock: Clock::system(), gap, host: "" }.publish().await?;
-        store
-            .transact(|tx| Box::pin(recovered_zones::dismiss(tx, Dismissed::One(gap.kept_mark, zone))))
-            .await?;
+        for id in ids {
+            store
+                .transact(|tx| Box::pin(recovered_zones::dismiss(tx, Dismissed::One(gap.kept_mark, id))))
+                .await?;
+        }
     }
     if !applied.is_empty() {
         print(&format!(
@@ -87,6 +102,19 @@ pub(in crate::deployment) async fn apply(
         ));
     }
     Ok(Counts { applied: applied.len(), refused })
+}
+
+/// Finds the lost zone whose keys have signed a version without an owner. A name server knows no zone's id, and only
+/// under that id does the zone get its keys from the ledger.
+async fn signer_of(tx: &mut dyn Tx, served: &Served) -> Result<Option<Signing>, StoreError> {
+    if served.project.is_some() || !served.is_signed {
+        return Ok(None);
+    }
+    let has_its_keys = |signing: &Signing| {
+        let own = signing.state.as_ref().map(|state| state.lifecycle.dnskeys()).unwrap_or_default();
+        signing.pool == served.pool_id && !breaks_validation(&served.dnskeys(), &own)
+    };
+    Ok(ledger::signings_without_zone(tx, &served.name).await?.into_iter().find(has_its_keys))
 }
 
 /// The last version of each chosen name in each pool. One that an applied version has superseded must be named.

@@ -288,6 +288,7 @@ async fn second_server_gets_old_new_and_signed_zones() {
     assert!(first.run(0, "db recover", "").contains("lost.example.org."), "the zone must be saved first");
     until_async("the removal", async || ask(&ns2, "lost.example.org.", RecordType::SOA).await.is_empty())
         .await;
+    assert!(first.run(0, "db recover --all --apply", "").contains("for the project admin"));
     first.as_admin("zone delete example.net --wait");
     until_async("the deletion", async || ask(&ns2, "example.net.", RecordType::SOA).await.is_empty()).await;
 }

@@ -8,7 +8,7 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::dnssec::RRSIG;
 use ordain_domain::dnssec::served::Discrepancy;
-use ordain_domain::ids::{PoolId, ZoneId};
+use ordain_domain::ids::{PoolId, ProjectId, ZoneId};
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::problem::{NAME_CONFLICT, Source};
 
@@ -167,6 +167,12 @@ pub async fn postponed_key_removal(
 pub async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM zones WHERE pool_id = $1 AND deleted = '0' AND kind = 'PRIMARY' LIMIT 1";
     Ok(tx.row(sql, args![pool]).await?.is_some())
+}
+
+/// True if a project other than this one owns a zone.
+pub async fn has_other_project(tx: &mut dyn Tx, project: &ProjectId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 AS n FROM zones WHERE project_id <> $1 AND kind <> 'CATALOG' LIMIT 1";
+    Ok(tx.row(sql, args![project]).await?.is_some())
 }
 
 /// True if the pool has a zone apart from `zone` and its catalog, whose deletion has not begun.

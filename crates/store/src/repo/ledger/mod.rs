@@ -16,6 +16,7 @@ pub mod states;
 use std::collections::HashSet;
 use std::fmt;
 
+use ordain_domain::dns::name::Name;
 use ordain_domain::service::ledger::{Kind, Stamp, Subject};
 use ordain_domain::time::Timestamp;
 use serde::Serialize;
@@ -154,6 +155,18 @@ pub async fn pending(tx: &mut dyn Tx) -> Result<Vec<Subject>, StoreError> {
     }
     found.sort_by_key(|subject| subject.kind);
     Ok(found)
+}
+
+/// Returns the DNSSEC keys of the zones of this name that the database lacks, the newest first.
+pub async fn signings_without_zone(tx: &mut dyn Tx, name: &Name) -> Result<Vec<states::Signing>, StoreError> {
+    let mut query = Query::new(SELECT);
+    query.push(" WHERE is_pending AND kind = 'dnssec_zones' ");
+    query.push("AND NOT EXISTS (SELECT 1 FROM zones z WHERE z.id = ledger.subject)");
+    // The pattern only saves the decoding of other zones' facts.
+    query.push(" AND lower(body) LIKE ").bind(format!("%{}%", name.key())).push(" ORDER BY position DESC");
+    let facts = select(tx, query).await?;
+    let signings = facts.iter().filter_map(|(fact, _)| fact.state::<states::Signing>().ok().flatten());
+    Ok(signings.filter(|signing| signing.name == *name).collect())
 }
 
 /// Returns a fact that holds its own state: a pending one, or an owner. If there is one, the ledger stays locked until
