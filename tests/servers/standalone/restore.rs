@@ -74,13 +74,23 @@ async fn restore_says_what_changes_and_keeps_the_old_database() {
     host.server.post(&format!("{}/shares", host.zone), json!({"target_project_id": "guest"})).is(201);
     host.server.post(&format!("{}/update_keys", host.zone), json!({"name": "certbot"})).is(201);
     host.server.kill();
+    run(&[
+        "token",
+        "create",
+        "ci",
+        "--project",
+        "p1",
+        "--config",
+        host.path("ordain.toml").to_str().unwrap(),
+    ])
+    .unwrap();
     assert!(host.db("restore", "backup.db", &["--dry-run"]).unwrap().contains("nothing was changed"));
     let text = host.db("restore", "backup.db", &[]).unwrap();
     for part in [
         "will be lost (1): new.example.",
         "since the backup (1): example.org.",
         "the TSIG key key stays revoked",
-        "lost with the restore: shares: 1 (example.org. with guest), update keys: 1 (certbot of example.org.)",
+        "lost with the restore: shares: 1 (example.org. with guest), static tokens: 1 (ci), update keys: 1 (certbot of example.org.)",
     ] {
         assert!(text.contains(part), "{text}");
     }
@@ -117,6 +127,7 @@ fn restore_deletes_leftover_copies_except_its_own_source() {
 async fn refused_restore_leaves_the_database_as_it_was() {
     let mut host = BackedUp::new();
     assert!(host.db("restore", "backup.db", &[]).unwrap_err().contains("stop Ordain first"));
+    assert!(host.db("restore", "backup.db", &["--dry-run"]).unwrap().contains("the backup can be restored"));
     host.server.kill();
     let backup = fs::read(host.path("backup.db")).unwrap();
     let mut damaged = backup.clone();

@@ -6,6 +6,7 @@
 //! - Access, keys and pools do not go back, as far as a ledger has survived.
 //! - Records go back only over a database that is still whole. Otherwise the newer versions are recovered.
 
+mod on_purpose;
 mod postgres;
 pub(in crate::deployment) mod report;
 mod sqlite;

@@ -158,6 +158,7 @@ impl Restore<'_> {
             applied = ledger::apply(backup, facts, options.dnssec_keys, current.as_ref()).await?;
         }
         self.check_secrets(backup, &applied).await?;
+        self.complete_on_purpose(replaced, current.as_ref(), backup).await?;
         if options.revokes_credentials {
             revoke_all(backup, print).await?;
         }

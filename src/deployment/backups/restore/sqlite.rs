@@ -20,13 +20,18 @@ use crate::deployment::backups::ledger::{self, Survivors};
 use crate::deployment::backups::{BackupError, PrivateCopy, failed};
 use crate::deployment::recovery::save_lost_versions;
 use crate::deployment::recovery::saved::{self, Choice};
-use crate::deployment::{Dependencies, deposit};
+use crate::deployment::{Dependencies, deposit, status};
 
 impl Restore<'_> {
     pub(super) async fn replace_sqlite(&self, path: &Path) -> Result<(), BackupError> {
         let Self { config, file, origin, options, print } = self;
         print(&format!("database: {}", path.display()));
-        let database = lock(path, file)?;
+        let Some(database) = lock(path, file)? else {
+            return match options.dry_run {
+                true => self.preview_beside_server(path).await,
+                false => Err(refused(format!("a process is using {}; stop Ordain first", path.display()))),
+            };
+        };
         // Leftovers go first, because the new copy may need their space.
         if !options.dry_run
             && let Err(error) = PrivateCopy::remove_leftovers(database.folder(), file)
@@ -34,7 +39,9 @@ impl Restore<'_> {
             print(&format!("warning: cannot delete old folders {}*: {error}", PrivateCopy::PREFIX));
         }
         let copy = PrivateCopy::of(config, file, database.folder()).await?;
-        let has_ledger = self.prepare_file(&database, &copy.store).await?;
+        let replaced = PrivateCopy::of_unused(config, &database).await?;
+        let has_ledger = self.prepare_file(replaced.as_ref().map(|copy| &copy.store), &copy.store).await?;
+        drop(replaced);
         if options.dry_run {
             print(DRY_RUN_RESULT);
             return Ok(());
@@ -61,19 +68,25 @@ impl Restore<'_> {
         Ok(())
     }
 
+    /// A dry run only reads the database, so it costs no outage.
+    async fn preview_beside_server(&self, path: &Path) -> Result<(), BackupError> {
+        let running = status::open(self.config).await.map_err(|error| refused(format!("{error:#}")))?;
+        running.expect_schema().await?;
+        let copy = PrivateCopy::of(self.config, self.file, path.parent().unwrap_or(path)).await?;
+        self.prepare_file(Some(&running), &copy.store).await?;
+        (self.print)(DRY_RUN_RESULT);
+        Ok(())
+    }
+
     /// Brings into `backup` what must not go back. Returns true if a ledger has survived.
-    async fn prepare_file(&self, database: &Unused, backup: &Store) -> Result<bool, BackupError> {
+    async fn prepare_file(&self, replaced: Option<&Store>, backup: &Store) -> Result<bool, BackupError> {
         let Self { config, options, print, .. } = self;
-        let replaced = PrivateCopy::of_unused(config, database).await?;
-        let replaced_store = replaced.as_ref().map(|copy| &copy.store);
-        let current = self.compare(replaced_store, backup).await?;
+        let current = self.compare(replaced, backup).await?;
         let clock = Clock::system();
         let began_at = clock.now();
         let (deposit, failures) = deposit::newest(backup, clock, &options.pending_files).await?;
         print_lines("warning: ", &failures, print);
-        let Survivors { facts, is_whole } =
-            ledger::read(config, replaced_store, backup, &deposit, print).await?;
-        drop(replaced);
+        let Survivors { facts, is_whole } = ledger::read(config, replaced, backup, &deposit, print).await?;
         let has_ledger = !facts.is_empty();
         if is_whole {
             backup.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
@@ -84,6 +97,7 @@ impl Restore<'_> {
         let applied = ledger::apply(backup, facts, options.dnssec_keys, current.as_ref()).await?;
         self.check_secrets(backup, &applied).await?;
         if is_whole {
+            self.complete_on_purpose(replaced, current.as_ref(), backup).await?;
             // Signing may have used up the first announcement, and the start records a gap of its own.
             backup.transact(|tx| Box::pin(recovery::go_back(tx))).await?;
         } else {
@@ -95,7 +109,7 @@ impl Restore<'_> {
                 );
             }
             // Servers that follow a catalog would drop a zone that stayed saved for lack of an owner.
-            let choice = Choice { project: Some(ProjectId::new("admin")), ..Choice::default() };
+            let choice = Choice { project: Some(ProjectId::new(saved::ADMIN_PROJECT)), ..Choice::default() };
             saved::apply(backup, &choice, began_at, print).await?;
         }
         if options.revokes_credentials {
@@ -109,15 +123,14 @@ impl Restore<'_> {
     }
 }
 
-fn lock(database: &Path, backup: &Path) -> Result<Unused, BackupError> {
+/// `None` if a process is using the database.
+fn lock(database: &Path, backup: &Path) -> Result<Option<Unused>, BackupError> {
     let backup = backup.canonicalize().map_err(failed("read the backup", backup))?;
     if database.canonicalize().is_ok_and(|database| database == backup) {
         return Err(refused("the backup is the database itself"));
     }
-    Unused::lock(database).map_err(|error| match error.kind() {
-        ErrorKind::ResourceBusy => {
-            refused(format!("a process is using {}; stop Ordain first", database.display()))
-        }
-        _ => failed("open", database)(error),
-    })
+    match Unused::lock(database) {
+        Err(error) if error.kind() == ErrorKind::ResourceBusy => Ok(None),
+        locked => locked.map(Some).map_err(failed("open", database)),
+    }
 }

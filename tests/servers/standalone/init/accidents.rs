@@ -308,6 +308,38 @@ async fn snapshot_keeps_access_and_keys_and_saves_every_version() {
 }
 
 #[tokio::test]
+async fn zones_that_a_restore_has_dropped_come_back_with_their_keys_and_owners() {
+    for is_saved_by_restore in [true, false] {
+        let mut site = Site::after_a_day().await;
+        site.first.as_admin("zone create plain.example --wait");
+        site.ns1.terminate();
+        if !is_saved_by_restore {
+            site.ns2.terminate();
+        }
+        site.first.run(0, "db restore archive.db", "");
+        assert_eq!(attempt(&site.first, "db recover").1.contains("plain.example."), is_saved_by_restore);
+        if !is_saved_by_restore {
+            site.ns2.start_again();
+        }
+        site.ns1.start_again();
+        let text = attempt(&site.first, "pool verify --remove-unknown").1;
+        assert_eq!(text.matches("lacks; removed").count(), 3, "{text}");
+
+        // The ledger knows the owners of only signed zones.
+        let (is_complete, text) = attempt(&site.first, "db recover --all --apply");
+        assert_eq!(
+            (is_complete, text.contains("--project")),
+            (is_saved_by_restore, !is_saved_by_restore),
+            "{text}"
+        );
+        for server in [&site.ns1, &site.ns2] {
+            until_async("the keys", async || keys(server).await == site.keys).await;
+        }
+        assert!(site.first.run(0, "zone list --token-file team.token", "").contains("shop.example.net."));
+    }
+}
+
+#[tokio::test]
 async fn rebuild_while_the_second_server_is_down_warns_and_loses_nothing() {
     let mut site = Site::after_a_day().await;
     site.crash();

@@ -75,15 +75,33 @@ impl Saver {
                 }
                 self.save_wanted(&pool, wanted).await?;
             }
-            let absent = notes.values().filter(|note| note.pool_id == pool.id);
-            let absent =
-                absent.map(|note| Wanted { name: note.name.clone(), stored: None, note: Some(note.clone()) });
-            self.save_wanted(&pool, absent.collect()).await?;
+            self.save_absent(&pool, notes.values()).await?;
             if let Some((_, catalog)) = store.read(|tx| Box::pin(catalogs::of_pool(tx, pool.id))).await? {
                 self.save_members(&pool, &catalog).await?;
             }
         }
         Ok(())
+    }
+
+    /// Saves the zones that a restore on purpose has dropped, as far as the name servers have them.
+    pub(crate) async fn save_dropped(self: &Arc<Self>, notes: &[ZoneNote]) -> Result<(), StoreError> {
+        for pool in self.servers.store.read(|tx| Box::pin(pools::list(tx))).await? {
+            self.save_absent(&pool, notes).await?;
+        }
+        Ok(())
+    }
+
+    /// Saves those of the noted zones that are of this pool. The database lacks them all.
+    async fn save_absent(
+        self: &Arc<Self>,
+        pool: &Pool,
+        notes: impl IntoIterator<Item = &ZoneNote>,
+    ) -> Result<(), StoreError> {
+        let mut wanted = Vec::new();
+        for note in notes.into_iter().filter(|note| note.pool_id == pool.id) {
+            wanted.push(Wanted { name: note.name.clone(), stored: None, note: Some(note.clone()) });
+        }
+        self.save_wanted(pool, wanted).await
     }
 
     async fn save_wanted(self: &Arc<Self>, pool: &Pool, mut wanted: Vec<Wanted>) -> Result<(), StoreError> {

@@ -1,0 +1,72 @@
+//! The further steps of a restore that takes a whole database back on purpose. They change only the prepared backup.
+
+use ordain_domain::service::deposit::ZoneNote;
+use ordain_domain::zone::{Zone, ZoneKind};
+use ordain_runtime::clock::Clock;
+use ordain_store::contents::Contents;
+use ordain_store::repo::{pool_work, pools, zone_states, zones};
+use ordain_store::{Store, StoreError, Tx};
+
+use super::{Restore, contents, refused};
+use crate::actors::central::pools::apply::{Fence, sync_ns_records};
+use crate::actors::central::repair::saving::Saver;
+use crate::actors::unconfirmed::Unconfirmed;
+use crate::deployment::Dependencies;
+use crate::deployment::backups::BackupError;
+
+const BATCH_SIZE: usize = 256;
+
+impl Restore<'_> {
+    /// Follows the ledger. `current` is what `replaced` has.
+    pub(super) async fn complete_on_purpose(
+        &self,
+        replaced: Option<&Store>,
+        current: Option<&Contents>,
+        backup: &Store,
+    ) -> Result<(), BackupError> {
+        let Some((replaced, current)) = replaced.zip(current).filter(|_| !self.options.dry_run) else {
+            return Ok(());
+        };
+        put_pool_records(backup).await?;
+        // Name servers go on serving the dropped zones, and only the replaced database knows their owners.
+        let kept = contents(backup).await?.zones;
+        let dropped = Vec::from_iter(current.zones.keys().copied().filter(|id| !kept.contains_key(id)));
+        let saver =
+            Saver::new(Dependencies::real().name_servers(self.config, backup, Unconfirmed::default()));
+        for ids in dropped.chunks(BATCH_SIZE) {
+            let zones = replaced.read(|tx| Box::pin(zones::get_all(tx, ids))).await?;
+            saver.save_dropped(&replaced.read(|tx| Box::pin(notes(tx, &zones))).await?).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Gives the zones the NS records and addresses of the ledger's pools. A producer would do so only after the older ones
+/// had been served, and resolvers would cache those.
+async fn put_pool_records(backup: &Store) -> Result<(), BackupError> {
+    for pool in backup.read(|tx| Box::pin(pools::list(tx))).await? {
+        if backup.read(|tx| Box::pin(pool_work::is_unfinished(tx, pool.id, pool.version))).await? {
+            let synced = sync_ns_records(backup, Clock::system(), &pool, Fence::NONE, None, usize::MAX).await;
+            synced.map_err(|error| refused(error.to_string()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Describes the primary zones. A secondary zone's master has its records.
+async fn notes(tx: &mut dyn Tx, zones: &[Zone]) -> Result<Vec<ZoneNote>, StoreError> {
+    let unserved = zone_states::unserved(tx, &Vec::from_iter(zones.iter().map(|zone| zone.id))).await?;
+    let note = |zone: &Zone| {
+        Some(ZoneNote {
+            id: zone.id,
+            pool_id: zone.pool_id,
+            name: zone.name.clone(),
+            serial: zone.serial,
+            generation: zone.progress.published,
+            default_ttl: zone.ttl,
+            position: 0,
+            unserved: unserved.get(&zone.id)?.comments(),
+        })
+    };
+    Ok(zones.iter().filter(|zone| zone.kind == ZoneKind::Primary).filter_map(note).collect())
+}
