@@ -121,7 +121,8 @@ impl Drill {
     pub(super) fn run(self) -> anyhow::Result<()> {
         // This does not call `load`, which would print the name of the configured database although a drill does not
         // open it.
-        let config = self.from.settings(Needs::DATABASE)?;
+        let mut config = self.from.settings(Needs::DATABASE)?;
+        super::state_folder::find(&mut config);
         match self.backup.contains("://") {
             true => database_name::print_argument("backup", &self.backup),
             false => database_name::print_as("backup", &self.backup),
