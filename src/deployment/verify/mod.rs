@@ -7,6 +7,7 @@
 
 mod content;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -390,6 +391,9 @@ impl Verifier {
         for names in names.chunks(BATCH_SIZE as usize) {
             unknown.extend(self.store.read(|tx| Box::pin(published::names_without_zone(tx, names))).await?);
         }
+        // A server may refuse to remove a zone before its children.
+        let mut unknown = Vec::from_iter(unknown);
+        unknown.sort_by_key(|name| Reverse(name.label_count()));
         let mut problems = 0;
         for name in unknown {
             let mut outcome = Err(String::new());
