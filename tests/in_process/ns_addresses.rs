@@ -372,8 +372,20 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
 
         // A real domain needs no check to count as delegated here.
         set_pool(&world, &["ns1.shop.org."]).await?;
+        // Nobody needs the zone while it has no address.
+        let empty = api.create_zone("shop.org.").await?.id;
+        api.delete_zone(&empty).await?;
+        world.zone_reaches(&empty, Status::Deleted).await?;
         let unchecked = api.create_zone("shop.org.").await?.id;
+        assert!(found().await.contains("ns1.shop.org. has no A or AAAA record"));
+        let first = api.create_recordset(&unchecked, "ns1.shop.org.", "A", &["192.0.2.1"]).await?;
+        let last = api.create_recordset(&unchecked, "ns1.shop.org.", "AAAA", &["2001:db8::1"]).await?;
         api.delete(&format!("/v2/zones/{unchecked}")).await.is(400).mentions("ns1.shop.org.");
+        api.delete_recordset(&unchecked, &first.id).await?;
+        let path = format!("/v2/zones/{unchecked}/recordsets/{}", last.id);
+        api.delete(&path).await.is(400).mentions("would have no address");
+        let typo = set_pool(&world, &["ns01.shop.org."]).await.unwrap_err().to_string();
+        assert!(typo.contains("ns01.shop.org. has no A or AAAA record"), "{typo}");
         Ok(())
     });
 }

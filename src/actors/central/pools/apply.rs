@@ -25,7 +25,7 @@ use thiserror::Error;
 use super::catalog;
 pub use crate::actors::central::notifications::Notices;
 use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::{delegations, publishing};
+use crate::actors::central::{delegations, ns_addresses, publishing};
 
 /// Zones per transaction.
 const BATCH_SIZE: u32 = 100;
@@ -43,6 +43,9 @@ pub enum PoolUpdateError {
     /// Zones need at least one NS record.
     #[error("pool {name} would have zones without any NS record")]
     NoNsRecords { name: String },
+    /// A new NS name is in a hosted zone that has no address for it, as after a typo.
+    #[error("pool {name} would have a name server that resolvers cannot find: {cause}")]
+    NoAddress { name: String, cause: String },
     /// The name of a new catalog zone is in use.
     #[error("cannot create the catalog zone {name}: a zone or TSIG key of that name exists")]
     Catalog { name: String },
@@ -167,6 +170,13 @@ async fn apply_one(
     let new_id = if has_default { PoolId::random() } else { options.default_pool };
     let wanted = merge(spec, old.as_ref(), new_id, now);
     let catalog = spec.catalog_zone.as_ref();
+    // A start only reports this, because a server that refuses to start answers nothing.
+    if let Some(old) = old.as_ref().filter(|_| visit == Visit::Always)
+        && let Some(found) =
+            store.read(|tx| Box::pin(ns_addresses::new_without_address(tx, old, &wanted))).await?
+    {
+        return Err(PoolUpdateError::NoAddress { name: wanted.name, cause: found.to_string() });
+    }
     if options.dry_run {
         store.read(|tx| Box::pin(expect_ns_records(tx, &wanted))).await?;
         let same_catalog = match catalog {

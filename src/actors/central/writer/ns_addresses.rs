@@ -13,6 +13,8 @@ use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::lookup::{self, Cut, Located};
 use ordain_domain::zone::managed::Write;
+use ordain_domain::zone::parent::is_private;
+use ordain_domain::zone::parent::key_check::is_reserved;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_store::repo::admin::trouble;
@@ -87,10 +89,14 @@ pub(crate) async fn outdated(
 pub(crate) async fn without_address(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<Finding>, StoreError> {
     let mut found = Vec::new();
     for name in ns_names(pool) {
-        let Some(domain) = parent_verdicts::delegated_around(tx, &name).await? else { continue };
-        if zones::enclosing(tx, &name).await?.is_empty() {
-            found.push(in_deleted_zone(&domain, &name));
-        } else if let Some((zone, served)) = in_own_zones(tx, pool, &name).await?
+        let domain = parent_verdicts::delegated_around(tx, &name).await?;
+        let around = zones::enclosing(tx, &name).await?;
+        let Some(closest) = around.iter().max_by_key(|zone| zone.name.label_count()) else {
+            found.extend(domain.map(|domain| in_deleted_zone(&domain, &name)));
+            continue;
+        };
+        if (domain.is_some() || counts_as_delegated(tx, closest).await?)
+            && let Some((zone, served)) = in_own_zones(tx, pool, &name).await?
             && served.is_empty()
         {
             found.push(lacks_address(&zone, &name));
@@ -99,28 +105,43 @@ pub(crate) async fn without_address(tx: &mut dyn Tx, pool: &Pool) -> Result<Vec<
     Ok(found)
 }
 
-/// An NS name that resolvers find only in this zone, of a pool that has other zones. `is_public` says that the zone
-/// counts as delegated here until a check has found otherwise.
-pub(crate) async fn needed_name(
+/// Like [`without_address`], for the first name that an update adds without listing its addresses.
+pub(crate) async fn new_without_address(
     tx: &mut dyn Tx,
-    zone: &Zone,
-    is_public: bool,
-) -> Result<Option<Name>, StoreError> {
-    if zone.progress.is_deleting()
-        || !parent_verdicts::is_delegated_here(tx, zone.id).await?.unwrap_or(is_public)
-    {
-        return Ok(None);
+    old: &Pool,
+    new: &Pool,
+) -> Result<Option<Finding>, StoreError> {
+    let (known, addresses, mut added) = (ns_names(old), listed(new), new.clone());
+    added
+        .ns_records
+        .retain(|ns| !known.contains(&ns.hostname) && !addresses.contains_key(&ns.hostname.key()));
+    Ok(without_address(tx, &added).await?.into_iter().next())
+}
+
+/// A real domain counts as delegated here until a check has found otherwise.
+async fn counts_as_delegated(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    let is_public = !is_private(&zone.name) && !is_reserved(&zone.name);
+    Ok(parent_verdicts::is_delegated_here(tx, zone.id).await?.unwrap_or(is_public))
+}
+
+/// The NS names whose addresses resolvers find only in this zone, each with its pool, which has other zones.
+pub(crate) async fn needed_names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<(Name, Pool)>, StoreError> {
+    let mut found = Vec::new();
+    if zone.progress.is_deleting() || !counts_as_delegated(tx, zone).await? {
+        return Ok(found);
     }
     for pool in pools::list(tx).await? {
         for name in ns_names(&pool).into_iter().filter(|name| name.is_within(&zone.name)) {
-            if in_own_zones(tx, &pool, &name).await?.is_some_and(|(holder, _)| holder == zone.name)
+            if in_own_zones(tx, &pool, &name)
+                .await?
+                .is_some_and(|(holder, served)| holder == zone.name && !served.is_empty())
                 && trouble::has_other_zone(tx, pool.id, zone.id).await?
             {
-                return Ok(Some(name));
+                found.push((name, pool.clone()));
             }
         }
     }
-    Ok(None)
+    Ok(found)
 }
 
 /// The closest zone that contains `name` and the addresses that it has for it, unless it has delegated the name.

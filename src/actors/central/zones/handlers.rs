@@ -10,8 +10,7 @@ use ordain_domain::page::Page;
 use ordain_domain::pool::NsRecord;
 use ordain_domain::rng;
 use ordain_domain::tenancy::quota::Quotas;
-use ordain_domain::zone::parent::is_private;
-use ordain_domain::zone::parent::key_check::{Answer, is_reserved};
+use ordain_domain::zone::parent::key_check::Answer;
 use ordain_domain::zone::{SoaTimers, Zone, ZoneKind};
 use ordain_store::Tx;
 use ordain_store::repo::admin::quotas;
@@ -122,8 +121,7 @@ impl Handle<DeleteZone> for CentralService {
                         return Err(refusals::catalog_is_read_only().into());
                     }
                     self.allow_zone(cx, Rule::DeleteZone, &zone)?;
-                    let is_public = !is_private(&zone.name) && !is_reserved(&zone.name);
-                    writes::check_not_needed(tx, &zone, is_public).await?;
+                    writes::check_not_needed(tx, &zone).await?;
                     let now = self.clock.now();
                     let deleting = writes::delete(tx, zone.clone(), cx.caller.flags, now).await?;
                     writes::mark_deletion(tx, &zone, now, &author(cx)).await?;

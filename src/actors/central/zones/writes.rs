@@ -67,12 +67,8 @@ pub(crate) async fn check_deletable(
 }
 
 /// Rejects deleting the zone in which resolvers find the name servers of other zones.
-pub(super) async fn check_not_needed(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    is_public: bool,
-) -> Result<(), CentralError> {
-    if let Some(name) = ns_addresses::needed_name(tx, zone, is_public).await? {
+pub(super) async fn check_not_needed(tx: &mut dyn Tx, zone: &Zone) -> Result<(), CentralError> {
+    if let Some((name, _)) = ns_addresses::needed_names(tx, zone).await?.first() {
         return Err(refusals::bad_request(&format!(
             "The zone has the address of the name server {name}, without which resolvers would lose all other zones. \
              Take that name out of the pool first or, if the domain is not delegated here, have its delegation checked, \

@@ -101,6 +101,12 @@ pub async fn with_zones(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
     rows.into_iter().map(|mut row| row.id("pool_id")).collect()
 }
 
+/// The keys of the NS names of all pools.
+pub async fn ns_keys(tx: &mut dyn Tx) -> Result<Vec<String>, StoreError> {
+    let rows = tx.rows("SELECT hostname FROM pool_ns_records", args![]).await?;
+    rows.into_iter().map(|mut row| Ok(row.name("hostname")?.key())).collect()
+}
+
 /// Returns a pool's creation time and version, for cache validation. The version alone is not enough, because it
 /// restarts if a deleted pool's id is reused.
 pub async fn version(tx: &mut dyn Tx, id: PoolId) -> Result<Option<(Timestamp, u64)>, StoreError> {

@@ -12,12 +12,13 @@
 //!
 //! # Adding a rule or a warning for records
 //!
-//! A rule refuses a write, so it must not refuse what a release has accepted. Add a function to one of the lists in
+//! A rule refuses a write, so refusing what a release has accepted is a breaking change. Add a function to one of the lists in
 //! this file, at the rank of its error. Every way to write then follows it.
 //!
 //! For a warning, add a code to `crates/domain/src/zone/check/warning.rs`, the check beside it, a mistaken and a healthy
 //! zone to its `tests.rs`, and a row to `docs/reference/zone-checks.md`.
 
+mod name_servers;
 mod own;
 mod result;
 mod rivals;
@@ -28,9 +29,8 @@ use ordain_domain::zone::Zone;
 use ordain_domain::zone::ownership::Editor;
 use ordain_domain::zone::recordset::Recordset;
 use ordain_domain::zone::recordset_rules::PlacementError;
-use ordain_store::repo::pools;
+use ordain_store::Tx;
 use ordain_store::repo::recordsets::ChangeContext;
-use ordain_store::{StoreError, Tx};
 
 use self::result::Resulting;
 pub(crate) use self::result::Surroundings;
@@ -165,7 +165,15 @@ impl CentralService {
         // The remaining rules may have to read the database, so they run only for a change that is otherwise valid.
         let Request { cx, prepared, writes, around, .. } = *request;
         if is_guest {
-            let breaches = Box::pin(redirected_name_servers(tx, cx, writer.zone(), writes)).await?;
+            let breaches = Box::pin(name_servers::redirected(tx, cx, writer.zone(), writes)).await?;
+            if !breaches.is_empty() {
+                return Ok(breaches);
+            }
+        }
+        if request.source != Source::Service
+            && writes.iter().any(|write| name_servers::vacated(write).is_some())
+        {
+            let breaches = Box::pin(name_servers::without_address(tx, writer.zone(), writes)).await?;
             if !breaches.is_empty() {
                 return Ok(breaches);
             }
@@ -254,31 +262,6 @@ impl Judge<'_> {
         }
         objections
     }
-}
-
-/// The creations that [`Editor::may_create`] refuses.
-async fn redirected_name_servers(
-    tx: &mut dyn Tx,
-    cx: &Cx,
-    zone: &Zone,
-    writes: &[Write<'_>],
-) -> Result<Vec<Breach>, StoreError> {
-    let Some(pool) = pools::get(tx, zone.pool_id).await? else { return Ok(Vec::new()) };
-    let servers: Vec<Name> = pool.ns_records.into_iter().map(|record| record.hostname).collect();
-    let editor = Editor::of(&cx.caller, zone);
-    let mut breaches = Vec::new();
-    for (at, write) in writes.iter().enumerate() {
-        if let (None, Some(set)) = write.sides()
-            && !editor.may_create(set, &servers)
-        {
-            let Recordset { name, kind, .. } = set;
-            let message = format!(
-                "{name} {kind} would redirect a name server of the pool; ask the zone's owner to add it"
-            );
-            breaches.push((Some(at), refusals::bad_request(&message)));
-        }
-    }
-    Ok(breaches)
 }
 
 /// Converts a placement error to an API fault.
