@@ -168,8 +168,9 @@ impl Arrival<'_> {
             )),
             // The source file of a zone that a server signs shows nothing of that.
             Origin::File { .. } if failure.is_some() && !is_reserved(self.zone) => Some(format!(
-                "{unknown}, so a DS record may name a key that this zone lacks. Correct [delegation] resolvers, or \
-                 remove that line on a network without access to the internet"
+                "{unknown}, so a DS record may name a key that this zone lacks. If the parent is moving here too, \
+                 import it first. Otherwise correct [delegation] resolvers, or remove that line on a network without \
+                 access to the internet"
             )),
             _ => None,
         }
