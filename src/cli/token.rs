@@ -5,11 +5,13 @@
 //!   has an option that only the API serves.
 //! - `create` makes a new SQLite file only for a configuration that is meant to have one.
 
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::ensure;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
+use hyper::Uri;
 use ordain::internal::actors::central::pools::apply::Notices;
 use ordain::internal::deployment::{open_store, policy};
 use ordain_config::{AuthStrategy, DatabaseUrl, Settings};
@@ -179,6 +181,17 @@ impl Location {
         Ok(())
     }
 
+    /// Fails if `ORDAIN_URL` names a test's server, while the configuration that no option has chosen is of another one.
+    fn expect_one_server(&self, config: &Settings) -> anyhow::Result<()> {
+        let url = std::env::var("ORDAIN_URL").unwrap_or_default();
+        ensure!(
+            self.named.database == Some(ValueSource::CommandLine)
+                || !is_other_local_server(&url, &config.api.listen),
+            "ORDAIN_URL names another server than this host's configuration; choose one with --url or --config"
+        );
+        Ok(())
+    }
+
     /// Whether variables name both the database and the API, so that `create` can have used either.
     fn names_both(&self) -> bool {
         [self.named.database, self.named.api] == [Some(ValueSource::EnvVariable); 2]
@@ -208,7 +221,9 @@ impl Location {
         if !self.is_api(*selection != Selection::default())?
             && let Some(name) = name
         {
-            if revoke(name, &self.from, keep_keys)? {
+            let config = self.from.load()?;
+            self.expect_one_server(&config)?;
+            if revoke(name, config, keep_keys)? {
                 return Ok(());
             }
             ensure!(
@@ -229,6 +244,15 @@ const fn may_create_database(named: Option<ValueSource>, is_configured: bool, ha
         // A file alone does not show that the server is on this host, which may only be the client of another.
         None => is_configured && !has_url,
     }
+}
+
+/// True for plain HTTP to a port of loopback on which the configured API does not listen. Any other URL may be a proxy's.
+fn is_other_local_server(url: &str, listen: &[SocketAddr]) -> bool {
+    let Ok(url) = url.parse::<Uri>() else { return false };
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    let is_loopback = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    let is_other = |port| listen.iter().all(|own| ![port, 0].contains(&own.port()));
+    is_loopback && url.scheme_str() == Some("http") && url.port_u16().is_some_and(is_other)
 }
 
 impl TokenCommand {
@@ -269,6 +293,7 @@ fn create(wanted: Wanted) -> anyhow::Result<()> {
     }
     let config = at.from.load()?;
     at.expect_database(&config)?;
+    at.expect_one_server(&config)?;
     match policy::load(&config) {
         Ok(policy) => policy.role_warnings(&roles).iter().for_each(super::warn),
         Err(error) => super::warn(format_args!("the roles were not compared with the policy: {error}")),
@@ -320,8 +345,7 @@ fn list(from: &Configured) -> anyhow::Result<()> {
 }
 
 /// Returns whether the static token existed.
-fn revoke(name: &str, from: &Configured, keep_keys: bool) -> anyhow::Result<bool> {
-    let config = from.load()?;
+fn revoke(name: &str, config: Settings, keep_keys: bool) -> anyhow::Result<bool> {
     super::run_in_system(async move {
         let store = super::inspect::open(&config).await?;
         let survivors = store.read(|tx| Box::pin(static_tokens::tokens_made_with(tx, name))).await?;

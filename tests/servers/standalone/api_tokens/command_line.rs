@@ -76,6 +76,10 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     assert!(made.contains("warning: no policy rule mentions the role memebr"), "{made}");
     assert!(!run(0, "create plain --project p1 --roles member --config ordain.toml").contains("warning"));
     assert!(run_with(&configured, 0, "list").contains("plain\tplain\tp1\tmember,reader\t"));
+    let beside_a_test = [configured[0], ("ORDAIN_URL", "http://127.0.0.1:9")];
+    for arguments in ["create stray --project p1", "revoke typo"] {
+        assert!(run_with(&beside_a_test, 1, arguments).contains("choose one with --url or --config"));
+    }
     run_with(&configured, 0, "revoke typo");
     // The shell that made a token over the API also lists and revokes it.
     run_with(&configured, 0, "create grace");
