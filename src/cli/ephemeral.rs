@@ -2,9 +2,10 @@
 //!
 //! Invariants:
 //! - Standard output gets one line of JSON, once the API and every loaded zone answer.
-//! - No variable of the environment can connect the server to another deployment's database or services.
+//! - No variable that a test inherits lets the server write to another deployment's database, servers, broker or log.
 //! - The server never waits for the reader of its log.
 
+use std::collections::HashMap;
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
@@ -31,6 +32,17 @@ use super::stop::Signals;
 /// The beginnings of the variables that do not apply.
 const IGNORED_VARIABLES: [&str; 4] =
     ["ORDAIN__DATABASE__", "ORDAIN__TRANSPORT__", "ORDAIN__COORDINATOR__", "ORDAIN__API__TLS_"];
+/// The beginnings of the variables that reach outside the process, and so apply only with [`OWN_PREFIX`].
+const OUTSIDE_VARIABLES: [&str; 6] = [
+    "ORDAIN__POOLS__",
+    "ORDAIN__SINK__",
+    "ORDAIN__NOTIFICATIONS__",
+    "ORDAIN__LOG__FILE",
+    "ORDAIN__LOG__DIR",
+    "ORDAIN__TRACES__",
+];
+/// In place of `ORDAIN__`, it marks a variable that is meant for an ephemeral server.
+const OWN_PREFIX: &str = "ORDAIN_EPHEMERAL__";
 /// The name and the project of the token.
 const TOKEN_OWNER: &str = "test";
 /// The project of a caller that names none, without authentication.
@@ -70,8 +82,27 @@ fn chosen_token(text: &str) -> Result<SecretToken, &'static str> {
     SecretToken::chosen(text).ok_or("give up to 256 ASCII characters without spaces, and no token of the API")
 }
 
-fn is_ignored(variable: &str) -> bool {
-    IGNORED_VARIABLES.iter().any(|start| variable.to_ascii_uppercase().starts_with(start))
+fn begins_with(variable: &str, beginnings: &[&str]) -> bool {
+    beginnings.iter().any(|start| variable.to_ascii_uppercase().starts_with(start))
+}
+
+/// Returns the variables that apply, and the names of those that do not.
+fn choose_variables(all: HashMap<String, String>) -> (HashMap<String, String>, Vec<String>) {
+    let (mut inherited, mut own, mut ignored) = (HashMap::new(), Vec::new(), Vec::new());
+    for (name, value) in all {
+        let meant = name.strip_prefix(OWN_PREFIX).map(|key| format!("ORDAIN__{key}"));
+        if begins_with(meant.as_ref().unwrap_or(&name), &IGNORED_VARIABLES)
+            || begins_with(&name, &OUTSIDE_VARIABLES)
+        {
+            ignored.push(name);
+        } else if let Some(meant) = meant {
+            own.push((meant, value));
+        } else {
+            inherited.insert(name, value);
+        }
+    }
+    inherited.extend(own);
+    (inherited, ignored)
 }
 
 impl Ephemeral {
@@ -83,7 +114,7 @@ impl Ephemeral {
             }
         }
         sources.presets.push(("api.powerdns", String::from("true")));
-        sources.environment.retain(|name, _| !is_ignored(name));
+        sources.environment = choose_variables(sources.environment).0;
         if self.require_token {
             sources.environment.insert("ORDAIN__AUTH__STRATEGY".into(), "token".into());
         }
@@ -94,8 +125,10 @@ impl Ephemeral {
     pub(super) fn run(&self, settings: &Settings, services: Services, folder: &Path) -> anyhow::Result<()> {
         let parent = parent_id();
         let _logging = super::logging::start_for_child(settings, "ordain")?;
-        for name in Sources::of_process(None).environment.keys().filter(|name| is_ignored(name)) {
-            tracing::warn!("an ephemeral server ignores {name}");
+        for name in choose_variables(Sources::of_process(None).environment).1 {
+            let remedy = begins_with(&name, &OUTSIDE_VARIABLES)
+                .then(|| format!(", unless it begins with {OWN_PREFIX}"));
+            tracing::warn!("an ephemeral server ignores {name}{}", remedy.unwrap_or_default());
         }
         let nameservers = self.nameservers.unwrap_or(0);
         ensure!(
@@ -177,4 +210,28 @@ fn is_output_closed() -> bool {
     let mut polled = [PollFd::new(output.as_fd(), PollFlags::POLLOUT)];
     let is_closed = |events: PollFlags| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP);
     poll(&mut polled, PollTimeout::ZERO).is_ok() && polled.iter().filter_map(PollFd::revents).any(is_closed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn inherited_variables_do_not_reach_outside() {
+        for (given, applied) in [
+            ("ORDAIN__CENTRAL__QUOTAS__ZONES", Some("ORDAIN__CENTRAL__QUOTAS__ZONES")),
+            ("ORDAIN__POOLS__FILE", None),
+            ("ordain__sink__url", None),
+            ("ORDAIN__NOTIFICATIONS__URL", None),
+            ("ORDAIN__LOG__FILE", None),
+            ("ORDAIN_EPHEMERAL__POOLS__FILE", Some("ORDAIN__POOLS__FILE")),
+            ("ORDAIN_EPHEMERAL__DATABASE__URL", None),
+        ] {
+            let (chosen, ignored) = choose_variables([(given.to_owned(), String::new())].into());
+            assert_eq!(
+                (chosen.keys().next().map(String::as_str), ignored.is_empty()),
+                (applied, applied.is_some())
+            );
+        }
+    }
 }

@@ -91,7 +91,7 @@ impl Options {
 
     /// Sets a key of the configuration file, such as `central.quotas.zones`.
     pub fn setting(mut self, key: &str, value: impl fmt::Display) -> Self {
-        let variable = format!("ORDAIN__{}", key.replace('.', "__").to_ascii_uppercase());
+        let variable = format!("ORDAIN_EPHEMERAL__{}", key.replace('.', "__").to_ascii_uppercase());
         self.variables.push((variable, value.to_string()));
         self
     }
