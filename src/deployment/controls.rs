@@ -96,6 +96,8 @@ impl Controls {
 
     /// A hold also pauses the name servers, because creations, deletions and dynamic updates reach them without a worker.
     pub(crate) async fn set_publishing(&self, store: &Store, mode: Publishing) -> Result<(), String> {
+        // The test's set-up must not race with the switch.
+        self.await_served_briefly(store).await;
         let name_servers = Vec::from_iter(self.name_servers.lock().iter().filter_map(Weak::upgrade));
         for follower in name_servers {
             follower.set_paused(mode == Publishing::Held).await.map_err(|error| error.to_string())?;

@@ -125,6 +125,10 @@ impl EphemeralServer {
                 let outcome = match command {
                     Command::SetPublishing(mode) => self.controls.set_publishing(&self.store, mode).await,
                     Command::AwaitServed => self.controls.await_served(&self.store).await,
+                    Command::Settle => {
+                        self.controls.await_served_briefly(&self.store).await;
+                        Ok(())
+                    }
                     Command::SaveSeed => self.save_seed().await,
                     Command::SkipTime(time) => self.controls.skip_time(&self.store, self.clock(), time).await,
                     Command::Reset => self.reset().await,

@@ -116,25 +116,38 @@ fn effect(members: &Members) -> Result<Effect, String> {
     Ok(Effect { outcome, delay: delay.unwrap_or_default() })
 }
 
-/// Changes nothing unless the whole body is valid.
-pub(super) fn change_nameserver(server: &FakeServer, body: &[u8]) -> Result<(), String> {
-    let members = Members::parse(body, &["lag_ms", "behaviour"])?;
-    let (lag, behaviour) = (members.duration("lag_ms")?, members.optional("behaviour")?);
-    if lag.is_none() && behaviour.is_none() {
-        return Err("give lag_ms or behaviour".into());
+pub(super) struct NameserverChange {
+    lag: Option<Duration>,
+    behaviour: Option<Behaviour>,
+}
+
+impl NameserverChange {
+    pub(super) fn parse(body: &[u8]) -> Result<Self, String> {
+        let members = Members::parse(body, &["lag_ms", "behaviour"])?;
+        match (members.duration("lag_ms")?, members.optional("behaviour")?) {
+            (None, None) => Err("give lag_ms or behaviour".into()),
+            (lag, behaviour) => Ok(Self { lag, behaviour }),
+        }
     }
-    if let Some(lag) = lag {
-        server.lag(lag);
+
+    pub(super) fn makes_trouble(&self) -> bool {
+        self.lag.is_some_and(|lag| !lag.is_zero())
+            || !matches!(self.behaviour, None | Some(Behaviour::Normal))
     }
-    if let Some(behaviour) = behaviour {
-        server.behave(match behaviour {
-            Behaviour::Normal => ServerBehaviour::Normal,
-            Behaviour::Silent => ServerBehaviour::Silent,
-            Behaviour::Refusing => ServerBehaviour::Refusing,
-            Behaviour::Failing => ServerBehaviour::Failing,
-        });
+
+    pub(super) fn apply(self, server: &FakeServer) {
+        if let Some(lag) = self.lag {
+            server.lag(lag);
+        }
+        if let Some(behaviour) = self.behaviour {
+            server.behave(match behaviour {
+                Behaviour::Normal => ServerBehaviour::Normal,
+                Behaviour::Silent => ServerBehaviour::Silent,
+                Behaviour::Refusing => ServerBehaviour::Refusing,
+                Behaviour::Failing => ServerBehaviour::Failing,
+            });
+        }
     }
-    Ok(())
 }
 
 pub(super) fn publishing(body: &[u8]) -> Result<Command, String> {

@@ -44,6 +44,8 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) enum Command {
     SetPublishing(Publishing),
     AwaitServed,
+    /// Waits briefly for earlier changes, and does not fail.
+    Settle,
     SkipTime(Duration),
     SaveSeed,
     Reset,
@@ -113,7 +115,7 @@ impl Port {
             Err(_) => return Err(bad_request(format!("the body has more than {MAX_BODY_BYTES} bytes"))),
         };
         if let Some(rest) = request.path().strip_prefix("/nameservers/") {
-            return self.handle_nameserver(request, rest, &body);
+            return self.handle_nameserver(request, rest, &body).await;
         }
         match (request.method().as_str(), request.path()) {
             ("GET", "/openapi.json") => return document().map(Some),
@@ -162,7 +164,7 @@ impl Port {
     }
 
     /// `rest` is the path after `/nameservers/`.
-    fn handle_nameserver(
+    async fn handle_nameserver(
         &self,
         request: &HttpRequest,
         rest: &str,
@@ -181,7 +183,14 @@ impl Port {
         match (request.method().as_str(), part) {
             ("GET", "queries") => return Ok(Some(bodies::queries(&server.received_queries()))),
             ("DELETE", "queries") => server.clear_queries(),
-            ("PATCH", "") => bodies::change_nameserver(server, body).map_err(bad_request)?,
+            ("PATCH", "") => {
+                let change = bodies::NameserverChange::parse(body).map_err(bad_request)?;
+                // The test's set-up must not race with the trouble.
+                if change.makes_trouble() {
+                    self.run(Command::Settle).await?;
+                }
+                change.apply(server);
+            }
             _ => return Err(no_such_control(request)),
         }
         Ok(None)
