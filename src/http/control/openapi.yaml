@@ -23,7 +23,7 @@ paths:
         '409': { $ref: '#/components/responses/Refusal' }
     delete:
       operationId: clearFaults
-      summary: Removes all faults
+      summary: Removes all faults. One that has never fired stays among the unused ones
       responses:
         '204': { description: There are no faults }
   /faults/unused:

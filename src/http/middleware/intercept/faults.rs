@@ -139,9 +139,16 @@ impl fmt::Display for UnusedFault {
     }
 }
 
-/// The faults in force, oldest first.
+/// Enough to show a test's mistake.
+const MAX_REMEMBERED: usize = 16;
+
 #[derive(Debug, Default)]
-pub(super) struct Faults(Vec<Rule>);
+pub(super) struct Faults {
+    /// Those in force, oldest first.
+    rules: Vec<Rule>,
+    /// Those that were cleared before they had fired. A test would otherwise pass without meeting them.
+    never_fired: Vec<Rule>,
+}
 
 #[derive(Debug)]
 struct Rule {
@@ -158,21 +165,27 @@ impl Rule {
 
 impl Faults {
     pub(super) fn add(&mut self, selector: Selector, effect: Effect) {
-        self.0.push(Rule { selector, effect, fired: 0 });
+        self.rules.push(Rule { selector, effect, fired: 0 });
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.never_fired.extend(self.rules.drain(..).filter(|rule| rule.fired == 0));
+        self.never_fired.truncate(MAX_REMEMBERED);
     }
 
     pub(super) const fn count(&self) -> usize {
-        self.0.len()
+        self.rules.len()
     }
 
     pub(super) fn unused(&self) -> Vec<UnusedFault> {
-        let unused = self.0.iter().filter(|rule| rule.fired < rule.selector.times.unwrap_or(0).max(1));
+        let all = self.never_fired.iter().chain(&self.rules);
+        let unused = all.filter(|rule| rule.fired < rule.selector.times.unwrap_or(0).max(1));
         unused.map(|rule| UnusedFault { selector: rule.selector.clone(), fired: rule.fired }).collect()
     }
 
     pub(super) fn needs(&self, method: &Method, path: &str) -> Needs {
         let selectors =
-            self.0.iter().map(|rule| &rule.selector).filter(|selector| selector.has_route(method, path));
+            self.rules.iter().map(|rule| &rule.selector).filter(|selector| selector.has_route(method, path));
         Needs {
             project: selectors.clone().any(|selector| selector.project.is_some()),
             body: selectors.clone().any(|selector| selector.body_contains.is_some()),
@@ -181,8 +194,8 @@ impl Faults {
 
     /// Returns the oldest fault that chooses this request and does not skip it, and counts its use.
     pub(super) fn take_effect(&mut self, request: &Arrival<'_>) -> Option<Effect> {
-        self.0.retain(|rule| rule.fired == 0 || !rule.is_spent());
-        for rule in self.0.iter_mut().filter(|rule| !rule.is_spent() && rule.selector.chooses(request)) {
+        self.rules.retain(|rule| rule.fired == 0 || !rule.is_spent());
+        for rule in self.rules.iter_mut().filter(|rule| !rule.is_spent() && rule.selector.chooses(request)) {
             if rule.selector.skip > 0 {
                 rule.selector.skip -= 1;
                 continue;

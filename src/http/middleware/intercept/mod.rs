@@ -147,7 +147,7 @@ impl Interceptor {
     }
 
     pub(crate) fn clear_faults(&self) {
-        self.state.lock().faults = Faults::default();
+        self.state.lock().faults.clear();
     }
 
     pub(crate) fn end_sessions(&self) -> Result<(), &'static str> {
@@ -156,7 +156,7 @@ impl Interceptor {
 
     /// Undoes all that a test has done here.
     pub(crate) fn reset(&self) {
-        self.clear_faults();
+        self.state.lock().faults = Faults::default();
         self.clear_requests();
         self.sessions.reset();
     }

@@ -28,7 +28,8 @@ struct Epochs {
     current: u64,
     /// The sessions of earlier epochs have ended.
     first_valid: u64,
-    has_seen_sign_in: bool,
+    /// A client has begun or used a session since the last reset.
+    has_seen_session: bool,
 }
 
 pub(in crate::http) struct Session {
@@ -46,11 +47,13 @@ impl Sessions {
         Self { clock, epochs: Arc::default() }
     }
 
-    /// Fails if there have never been any, because the test would then pass without the 401 that it is about.
+    /// Fails if this test has shown none, because the test would then pass without the 401 that it is about.
     pub(super) fn end_all(&self) -> Result<(), &'static str> {
         let mut epochs = self.epochs.lock();
-        if !epochs.has_seen_sign_in {
-            return Err("no client has signed in at /identity, so there is no session to end");
+        if !epochs.has_seen_session {
+            return Err(
+                "no client has signed in at /identity or used its session since the last reset, so there is no session to end",
+            );
         }
         epochs.current += 1;
         epochs.first_valid = epochs.current;
@@ -59,14 +62,15 @@ impl Sessions {
 
     /// Takes back every [`Self::end_all`].
     pub(super) fn reset(&self) {
-        self.epochs.lock().first_valid = 0;
+        let mut epochs = self.epochs.lock();
+        *epochs = Epochs { current: epochs.current, ..Epochs::default() };
     }
 
     /// The session that a sign-in with this secret gets. A session's own token does not prolong it.
     pub(in crate::http) fn sign_in(&self, secret: &str) -> Result<Session, Ended> {
         let epoch = {
             let mut epochs = self.epochs.lock();
-            epochs.has_seen_sign_in = true;
+            epochs.has_seen_session = true;
             epochs.current
         };
         let new = || Ok(Session { credential: secret.to_owned(), issued_at: self.clock.now(), epoch });
@@ -82,7 +86,9 @@ impl Sessions {
         let session = Session { credential, issued_at, epoch };
         // A reset takes back a skip of time, and so ends the sessions that began after it.
         let is_in_time = (issued_at..session.expires_at()).contains(&self.clock.now());
-        let is_valid = is_in_time && epoch >= self.epochs.lock().first_valid;
+        let mut epochs = self.epochs.lock();
+        let is_valid = is_in_time && epoch >= epochs.first_valid;
+        epochs.has_seen_session |= is_valid;
         Some(if is_valid { Ok(session) } else { Err(Ended) })
     }
 }
@@ -99,5 +105,20 @@ impl Session {
             self.issued_at.micros(),
             URL_SAFE_NO_PAD.encode(&self.credential)
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sessions_end_only_if_one_was_seen_since_the_reset() {
+        let sessions = Sessions::new(Clock::system());
+        let token = sessions.sign_in("secret").unwrap().token();
+        sessions.reset();
+        assert!(sessions.end_all().is_err());
+        assert!(sessions.resume(&token).unwrap().is_ok());
+        assert!(sessions.end_all().is_ok());
     }
 }

@@ -20,7 +20,7 @@ fn scenarios() -> Vec<(&'static str, Scenario, Value)> {
         ("the second request", second_request, json!([200, 429, "7", 200])),
         ("a lost response", lost_response, json!([true, [null], ["192.0.2.2"]])),
         ("a delay", delay, json!([202, true])),
-        ("unused faults", unused_faults, json!([true, false, false])),
+        ("unused faults", unused_faults, json!([true, false, true])),
         ("no such route", no_such_route, json!([true, true])),
         ("held and failing", held_and_failing, json!(["PENDING", [], ["192.0.2.2"]])),
         ("held zones", held_zones, json!([[], ["192.0.2.1"], 1, []])),
