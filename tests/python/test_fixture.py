@@ -44,6 +44,23 @@ def test_other_options_give_another_server(ordain):
     assert ordain.api("GET", "/v2/quotas")["zones"] == 5
 
 
+@pytest.mark.parametrize("ordain_options", [{"settings": {"worker.xfr.allow_masters": ["127.0.0.0/8", "::1/128"]}}])
+def test_setting_can_be_a_list(ordain):
+    copy = {"name": "example.org.", "type": "SECONDARY", "masters": ["127.0.0.1:9"]}
+    assert ordain.api("POST", "/v2/zones", copy)["masters"] == copy["masters"]
+
+
+class TestOneNameForOtherFiles:
+    @pytest.fixture(params=["a.example.", "b.example."])
+    def ordain_options(self, request, tmp_path, monkeypatch):
+        monkeypatch.chdir(tmp_path)
+        (tmp_path / "seed.zone").write_text(f"{request.param} 60 SOA ns1.example.org. admin.example.org. 1 60 60 60 60\n")
+        return {"zone_files": ["seed.zone"]}
+
+    def test_each_file_is_served(self, ordain, tmp_path):
+        assert (tmp_path / "seed.zone").read_text().startswith(ordain.api("GET", "/v2/zones")["zones"][0]["name"])
+
+
 def test_write_happens_despite_its_error(ordain):
     ordain.add_fault(None, "/v2/**", body_contains="example.org", project=ordain.project, status=504, carry_out=True)
     member = {"X-Auth-Token": ordain.prepared["token"]}
@@ -63,6 +80,13 @@ def test_name_servers_lag_fail_and_list_their_queries(ordain):
     assert ordain.queries(2) == []
 
 
+@pytest.mark.parametrize("trouble", [lambda one: one.set_publishing("held"), lambda one: one.set_nameserver(2, lag=30)])
+def test_earlier_changes_are_served_despite_later_trouble(ordain, trouble):
+    ordain.api("POST", "/v2/zones", ZONE)
+    trouble(ordain)
+    assert ask(ordain.nameservers[1], "example.org.") == dns.rcode.NOERROR
+
+
 def test_mistakes_are_named(ordain):
     with pytest.raises(Error, match="no such path"):
         ordain.add_fault("GET", "/zones", status=500)
@@ -70,6 +94,8 @@ def test_mistakes_are_named(ordain):
         ordain.end_sessions()
     with pytest.raises(Error, match="has not started"):
         Server(zone_files=["missing.zone"])
+    with pytest.raises(AssertionError, match="has never fired"):
+        Server(set_up=lambda server: server.add_fault("GET", "/v2/zones", status=500))
 
 
 def test_unused_fault_fails_its_test_and_no_other(pytester):

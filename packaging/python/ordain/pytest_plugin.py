@@ -3,14 +3,26 @@
 Invariant: every test begins with the state that its own options give, whichever tests ran before it.
 """
 
+import contextlib
+import copy
 from collections.abc import Generator, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from ordain.server import Server
+from ordain.server import Error, Server
 
 HAS_PASSED = pytest.StashKey[bool]()
+
+
+def _inputs(options: dict[str, Any]) -> object:
+    """Return a copy of all that decides a server's first state, because a test can change a file or a shared dict."""
+    files = options.get("zone_files", ())
+    # An iterator can be read only once, and equals no other.
+    paths = map(Path, files) if isinstance(files, list | tuple) else ()
+    contents = [(path.resolve(), path.is_file() and path.read_bytes()) for path in paths]
+    return {**options, "settings": copy.deepcopy(dict(options.get("settings") or {}))}, contents
 
 
 class _Worker:
@@ -18,14 +30,17 @@ class _Worker:
 
     def __init__(self) -> None:
         self._server: Server | None = None
-        self._options: dict[str, Any] = {}
+        self._inputs: object = None
 
     def server_with(self, options: dict[str, Any]) -> Server:
-        if self._server is None or not self._server._can_return_to_start() or options != self._options:
-            self.stop()
-            self._server, self._options = Server(**options), dict(options)
-        else:
-            self._server.reset()
+        inputs = _inputs(options)
+        if self._server is not None and self._server._can_return_to_start() and inputs == self._inputs:
+            # Another process may take a port during the reset.
+            with contextlib.suppress(Error):
+                self._server.reset()
+                return self._server
+        self.stop()
+        self._server, self._inputs = Server(**options), inputs
         return self._server
 
     def stop(self) -> None:

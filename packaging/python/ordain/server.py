@@ -75,6 +75,8 @@ class Server:
         try:
             if set_up is not None:
                 self.prepared = set_up(self)
+                # The reset would discard a fault that is meant for the tests.
+                self.check_faults_used()
                 self.save_seed()
                 self.reset()
         except BaseException:
@@ -155,7 +157,7 @@ class Server:
             raise AssertionError("; ".join(fault["message"] for fault in faults))
 
     def clear_faults(self) -> None:
-        """Remove all faults."""
+        """Remove all faults. One that has never fired still counts as unused."""
         self._control("DELETE", "/faults")
 
     def requests(self) -> list[dict[str, Any]]:
@@ -226,10 +228,13 @@ def _find_program() -> str:
 
 
 def _as_variables(settings: Mapping[str, object]) -> dict[str, str]:
-    return {
-        "ORDAIN__" + key.replace(".", "__").upper(): value if isinstance(value, str) else json.dumps(value)
-        for key, value in settings.items()
-    }
+    return {"ORDAIN_EPHEMERAL__" + key.replace(".", "__").upper(): _as_text(value) for key, value in settings.items()}
+
+
+def _as_text(value: object) -> str:
+    if isinstance(value, list | tuple):
+        return ",".join(map(_as_text, value))
+    return os.fspath(value) if isinstance(value, str | os.PathLike) else json.dumps(value)
 
 
 def _as_millis(seconds: float | None) -> int | None:
