@@ -114,38 +114,44 @@ impl Recovery<'_> {
         Ok(recovered_zones::put(tx, &self.gap, self.host, served, outcome, None).await?)
     }
 
-    /// Publishes what any host has recovered. A zone whose keys cannot sign is left to the workers, which report it.
+    /// Publishes what any host has recovered.
     pub(crate) async fn publish(&self) -> Result<(), StoreError> {
-        let publishing = &Publishing::new(self.store.clone(), self.clock);
-        let signer = Signer::new(self.store.clone(), self.clock);
-        for id in self.store.read(|tx| Box::pin(recovered_zones::unpublished(tx, &self.gap))).await? {
-            let published = self.store.transact(|tx| {
-                Box::pin(async move {
-                    let now = self.clock.now();
-                    let Some((zone, publisher)) = Publisher::lock(tx, id, now).await? else {
-                        return Ok(FollowUp::Nothing);
-                    };
-                    publishing.publish_now(tx, zone, publisher, now).await
-                })
-            });
-            if published.await? == FollowUp::SignAndWakeWorker {
-                self.sign(&signer, id).await?;
-            }
-        }
-        Ok(())
+        let ids = self.store.read(|tx| Box::pin(recovered_zones::unpublished(tx, &self.gap))).await?;
+        publish(self.store, self.clock, ids).await
     }
+}
 
-    async fn sign(&self, signer: &Arc<Signer>, id: ZoneId) -> Result<(), StoreError> {
-        let Start::Started(job) = signer.start(id) else { return Ok(()) };
-        if job.await.unwrap_or(false) {
-            return Ok(());
+/// Publishes zones without a worker. One whose keys cannot sign is left to the workers, which report it.
+pub(crate) async fn publish(store: &Store, clock: Clock, ids: Vec<ZoneId>) -> Result<(), StoreError> {
+    let publishing = &Publishing::new(store.clone(), clock);
+    let signer = Signer::new(store.clone(), clock);
+    for id in ids {
+        let published = store.transact(|tx| {
+            Box::pin(async move {
+                let now = clock.now();
+                let Some((zone, publisher)) = Publisher::lock(tx, id, now).await? else {
+                    return Ok(FollowUp::Nothing);
+                };
+                publishing.publish_now(tx, zone, publisher, now).await
+            })
+        });
+        if published.await? == FollowUp::SignAndWakeWorker {
+            sign(store, &signer, id).await?;
         }
-        let state = self.store.read(|tx| Box::pin(dnssec::get(tx, id))).await?;
-        match state.and_then(|state| state.error) {
-            Some(_) => Ok(()),
-            None => Err(StoreError::Unavailable {
-                reason: format!("the zone {id} is not signed yet; see the log"),
-            }),
+    }
+    Ok(())
+}
+
+async fn sign(store: &Store, signer: &Arc<Signer>, id: ZoneId) -> Result<(), StoreError> {
+    let Start::Started(job) = signer.start(id) else { return Ok(()) };
+    if job.await.unwrap_or(false) {
+        return Ok(());
+    }
+    let state = store.read(|tx| Box::pin(dnssec::get(tx, id))).await?;
+    match state.and_then(|state| state.error) {
+        Some(_) => Ok(()),
+        None => {
+            Err(StoreError::Unavailable { reason: format!("the zone {id} is not signed yet; see the log") })
         }
     }
 }

@@ -1,4 +1,7 @@
-//! The further steps of a restore that takes a whole database back on purpose. They change only the prepared backup.
+//! The steps of a restore that follow the ledger, chiefly where a whole database goes back on purpose.
+//! They change only the prepared backup.
+
+use std::time::Duration;
 
 use ordain_domain::service::deposit::ZoneNote;
 use ordain_domain::zone::{Zone, ZoneKind};
@@ -6,15 +9,21 @@ use ordain_runtime::clock::Clock;
 use ordain_store::contents::Contents;
 use ordain_store::repo::{pool_work, pools, zone_states, zones};
 use ordain_store::{Store, StoreError, Tx};
+use tokio::time::timeout;
 
 use super::{Restore, contents, refused};
 use crate::actors::central::pools::apply::{Fence, sync_ns_records};
+use crate::actors::central::recovery;
+use crate::actors::central::repair::restore;
 use crate::actors::central::repair::saving::Saver;
 use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::Dependencies;
 use crate::deployment::backups::BackupError;
 
 const BATCH_SIZE: usize = 256;
+/// PostgreSQL's writers wait meanwhile, so both steps are bounded. A producer continues after these 2000 zones.
+const MAX_POOL_BATCHES: usize = 20;
+const SAVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Restore<'_> {
     /// Follows the ledger. `current` is what `replaced` has.
@@ -28,26 +37,56 @@ impl Restore<'_> {
             return Ok(());
         };
         put_pool_records(backup).await?;
-        // Name servers go on serving the dropped zones, and only the replaced database knows their owners.
+        let saved = timeout(SAVE_TIMEOUT, self.save_dropped(replaced, current, backup)).await;
+        Ok(saved.unwrap_or_else(|_| {
+            (self.print)(
+                "warning: the name servers are slow, so `ordain db recover` may not offer all lost zones",
+            );
+            Ok(())
+        })?)
+    }
+
+    /// Name servers go on serving the dropped zones, and only the replaced database knows their owners.
+    async fn save_dropped(
+        &self,
+        replaced: &Store,
+        current: &Contents,
+        backup: &Store,
+    ) -> Result<(), StoreError> {
         let kept = contents(backup).await?.zones;
         let dropped = Vec::from_iter(current.zones.keys().copied().filter(|id| !kept.contains_key(id)));
         let saver =
             Saver::new(Dependencies::real().name_servers(self.config, backup, Unconfirmed::default()));
         for ids in dropped.chunks(BATCH_SIZE) {
-            let zones = replaced.read(|tx| Box::pin(zones::get_all(tx, ids))).await?;
+            let mut zones = Vec::new();
+            for zone in replaced.read(|tx| Box::pin(zones::get_all(tx, ids))).await? {
+                if backup.read(|tx| Box::pin(is_unknown(tx, &zone))).await? {
+                    zones.push(zone);
+                }
+            }
             saver.save_dropped(&replaced.read(|tx| Box::pin(notes(tx, &zones))).await?).await?;
         }
         Ok(())
     }
 }
 
+/// False if the backup has deleted the zone, or has another of its name. Recovering it would then undo the restore.
+async fn is_unknown(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    Ok(zones::deleted::get(tx, zone.id).await?.is_none()
+        && zones::by_name(tx, &zone.name).await?.iter().all(|other| other.pool_id != zone.pool_id))
+}
+
 /// Gives the zones the NS records and addresses of the ledger's pools. A producer would do so only after the older ones
 /// had been served, and resolvers would cache those.
-async fn put_pool_records(backup: &Store) -> Result<(), BackupError> {
+pub(super) async fn put_pool_records(backup: &Store) -> Result<(), BackupError> {
     for pool in backup.read(|tx| Box::pin(pools::list(tx))).await? {
         if backup.read(|tx| Box::pin(pool_work::is_unfinished(tx, pool.id, pool.version))).await? {
-            let synced = sync_ns_records(backup, Clock::system(), &pool, Fence::NONE, None, usize::MAX).await;
-            synced.map_err(|error| refused(error.to_string()))?;
+            let clock = Clock::system();
+            let synced = sync_ns_records(backup, clock, &pool, Fence::NONE, None, MAX_POOL_BATCHES).await;
+            let changed = synced.map_err(|error| refused(error.to_string()))?;
+            // The round of checks says how far the new serials must skip.
+            restore::notice(backup, clock.now()).await?;
+            recovery::publish(backup, clock, changed).await?;
         }
     }
     Ok(())

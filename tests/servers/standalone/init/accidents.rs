@@ -312,12 +312,18 @@ async fn zones_that_a_restore_has_dropped_come_back_with_their_keys_and_owners()
     for is_saved_by_restore in [true, false] {
         let mut site = Site::after_a_day().await;
         site.first.as_admin("zone create plain.example --wait");
+        // Recovering this namesake would replace the restored zone.
+        site.first.as_admin("zone create gone.example --wait");
         site.ns1.terminate();
         if !is_saved_by_restore {
             site.ns2.terminate();
         }
         site.first.run(0, "db restore archive.db", "");
-        assert_eq!(attempt(&site.first, "db recover").1.contains("plain.example."), is_saved_by_restore);
+        let saved = attempt(&site.first, "db recover").1;
+        assert!(
+            saved.contains("plain.example.") == is_saved_by_restore && !saved.contains("gone.example."),
+            "{saved}"
+        );
         if !is_saved_by_restore {
             site.ns2.start_again();
         }

@@ -217,7 +217,7 @@ async fn server_rebuilt_under_another_host_name_goes_back_to_an_earlier_address(
     let sql = "SELECT COUNT(*) FROM service_statuses WHERE status <> 'STOPPED'";
     let database = rusqlite::Connection::open(host.path("data/ordain.db")).unwrap();
     assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap(), 0);
-    let sql = "SELECT records FROM recordsets WHERE kind = 'A'";
+    let sql = "SELECT records FROM recordsets r, zones z WHERE r.kind = 'A' AND z.published_generation = z.generation";
     let addresses: String = database.query_row(sql, [], |row| row.get(0)).unwrap();
     assert!(addresses.contains("192.0.2.5"), "the older address must never be served: {addresses}");
     drop(database);
