@@ -169,9 +169,11 @@ pub async fn has_primary_zone(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, Sto
     Ok(tx.row(sql, args![pool]).await?.is_some())
 }
 
-/// True if a project other than this one owns a zone.
+/// True if a project other than this one has a zone or a token.
 pub async fn has_other_project(tx: &mut dyn Tx, project: &ProjectId) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 AS n FROM zones WHERE project_id <> $1 AND kind <> 'CATALOG' LIMIT 1";
+    let sql = "SELECT 1 AS n FROM zones WHERE project_id <> $1 AND kind <> 'CATALOG' \
+               UNION ALL SELECT 1 FROM static_tokens WHERE project_id <> $1 \
+               UNION ALL SELECT 1 FROM api_tokens WHERE project_id <> $1 LIMIT 1";
     Ok(tx.row(sql, args![project]).await?.is_some())
 }
 
