@@ -147,6 +147,11 @@ async fn apply_specs(
                 );
                 return Ok(false);
             }
+            // A server that refused to start would answer nothing.
+            Err(error @ PoolUpdateError::NoAddress { .. }) => {
+                tracing::error!(%error, "the pool file is not applied");
+                return Ok(false);
+            }
             result => break result?,
         }
     };

@@ -170,8 +170,7 @@ async fn apply_one(
     let new_id = if has_default { PoolId::random() } else { options.default_pool };
     let wanted = merge(spec, old.as_ref(), new_id, now);
     let catalog = spec.catalog_zone.as_ref();
-    // A start only reports this, because a server that refuses to start answers nothing.
-    if let Some(old) = old.as_ref().filter(|_| visit == Visit::Always)
+    if let Some(old) = &old
         && let Some(found) =
             store.read(|tx| Box::pin(ns_addresses::new_without_address(tx, old, &wanted))).await?
     {

@@ -7,8 +7,8 @@ use std::net::IpAddr;
 
 use ordain_domain::dns::name::Name;
 use ordain_domain::ids::{PoolId, ZoneId};
-use ordain_domain::pool::Pool;
 use ordain_domain::pool::ns_addresses::{Host, KINDS, in_deleted_zone, lacks_address, listed, listed_in};
+use ordain_domain::pool::{Pool, joining};
 use ordain_domain::service::problems::finding::Finding;
 use ordain_domain::time::Timestamp;
 use ordain_domain::zone::lookup::{self, Cut, Located};
@@ -111,7 +111,8 @@ pub(crate) async fn new_without_address(
     old: &Pool,
     new: &Pool,
 ) -> Result<Option<Finding>, StoreError> {
-    let (known, addresses, mut added) = (ns_names(old), listed(new), new.clone());
+    let mut added = joining::declared(new);
+    let (known, addresses) = (ns_names(&joining::declared(old)), listed(&added));
     added
         .ns_records
         .retain(|ns| !known.contains(&ns.hostname) && !addresses.contains_key(&ns.hostname.key()));

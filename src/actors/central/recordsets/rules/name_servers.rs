@@ -64,13 +64,16 @@ pub(super) async fn without_address(
     for (name, pool) in ns_addresses::needed_names(tx, zone).await? {
         let removed = Vec::from_iter(removed.iter().filter(|(_, set)| set.name == name));
         let Some((at, _)) = removed.first() else { continue };
-        let stays =
-            |kind: &RecordType| KINDS.contains(kind) && removed.iter().all(|(_, set)| set.kind != *kind);
         let mut written = writes.iter().filter_map(|write| write.after.as_ref());
         // The addresses that the pool lists come back by themselves.
-        let has_address = listed(&pool).contains_key(&name.key())
-            || written.any(|set| set.name == name && gives_addresses(set))
-            || recordsets::kinds_at(tx, zone.id, &name).await?.iter().any(stays);
+        let mut has_address = listed(&pool).contains_key(&name.key())
+            || written.any(|set| set.name == name && gives_addresses(set));
+        for kind in KINDS {
+            // An ALIAS takes its addresses with it.
+            let stays = removed.iter().all(|(_, set)| ![kind, RecordType::ALIAS].contains(&set.kind));
+            let stored = recordsets::by_name_type(tx, zone.id, &name, kind).await?;
+            has_address |= stays && stored.as_ref().is_some_and(gives_addresses);
+        }
         if !has_address {
             let message = format!(
                 "The name server {name} would have no address, and resolvers need it for other zones. Change the \
