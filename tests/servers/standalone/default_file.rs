@@ -142,7 +142,7 @@ fn token_for_another_server_creates_no_database() {
     assert!(code == 1 && text.contains("add --url") && !folder.join("new.db").exists(), "{text}");
 
     succeeds(folder, &[], "token create a --project p");
-    succeeds(folder, &[("ORDAIN_URL", &url)], "token create b --project p");
+    succeeds(folder, &[("ORDAIN_URL", "http://127.0.0.1:9001")], "token create b --project p");
 }
 
 #[test]
