@@ -24,8 +24,8 @@ use thiserror::Error;
 
 use super::catalog;
 pub use crate::actors::central::notifications::Notices;
-use crate::actors::central::writer::ZoneWriter;
-use crate::actors::central::{delegations, ns_addresses, publishing};
+use crate::actors::central::writer::{ZoneWriter, ns_addresses};
+use crate::actors::central::{delegations, publishing};
 
 /// Zones per transaction.
 const BATCH_SIZE: u32 = 100;

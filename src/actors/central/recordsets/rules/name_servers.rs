@@ -10,7 +10,8 @@ use ordain_store::repo::{pools, recordsets};
 use ordain_store::{StoreError, Tx};
 
 use super::{Breach, Write};
-use crate::actors::central::{ns_addresses, refusals};
+use crate::actors::central::refusals;
+use crate::actors::central::writer::ns_addresses;
 use crate::transport::Cx;
 
 /// The creations that [`Editor::may_create`] refuses.
