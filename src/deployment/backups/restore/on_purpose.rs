@@ -3,19 +3,22 @@
 
 use std::time::Duration;
 
+use ordain_domain::ids::ZoneId;
 use ordain_domain::service::deposit::ZoneNote;
+use ordain_domain::time::Timestamp;
+use ordain_domain::zone::serial_check::Cause;
 use ordain_domain::zone::{Zone, ZoneKind};
 use ordain_runtime::clock::Clock;
 use ordain_store::contents::Contents;
-use ordain_store::repo::{pool_work, pools, zone_states, zones};
+use ordain_store::repo::{pool_work, pools, serial_checks, zone_states, zones};
 use ordain_store::{Store, StoreError, Tx};
 use tokio::time::timeout;
 
-use super::{Restore, contents, refused};
+use super::{KeyChoice, Restore, contents, refused};
 use crate::actors::central::pools::apply::{Fence, sync_ns_records};
 use crate::actors::central::recovery;
-use crate::actors::central::repair::restore;
 use crate::actors::central::repair::saving::Saver;
+use crate::actors::central::repair::{restore, serials};
 use crate::actors::unconfirmed::Unconfirmed;
 use crate::deployment::Dependencies;
 use crate::deployment::backups::BackupError;
@@ -36,7 +39,7 @@ impl Restore<'_> {
         let Some((replaced, current)) = replaced.zip(current).filter(|_| !self.options.dry_run) else {
             return Ok(());
         };
-        put_pool_records(backup).await?;
+        self.put_pool_records(Some(current), backup).await?;
         let saved = timeout(SAVE_TIMEOUT, self.save_dropped(replaced, current, backup)).await;
         Ok(saved.unwrap_or_else(|_| {
             (self.print)(
@@ -44,6 +47,34 @@ impl Restore<'_> {
             );
             Ok(())
         })?)
+    }
+
+    /// Gives the zones the NS records and addresses of the ledger's pools. A producer would do so only after the older
+    /// ones had been served, and resolvers would cache those.
+    pub(super) async fn put_pool_records(
+        &self,
+        current: Option<&Contents>,
+        backup: &Store,
+    ) -> Result<(), BackupError> {
+        let clock = Clock::system();
+        for pool in backup.read(|tx| Box::pin(pools::list(tx))).await? {
+            if !backup.read(|tx| Box::pin(pool_work::is_unfinished(tx, pool.id, pool.version))).await? {
+                continue;
+            }
+            let synced = sync_ns_records(backup, clock, &pool, Fence::NONE, None, MAX_POOL_BATCHES).await;
+            let mut changed = synced.map_err(|error| refused(error.to_string()))?;
+            // A zone that may lack the keys in use must wait for the check of its name servers.
+            let is_held =
+                |id: &ZoneId| current.and_then(|all| all.zones.get(id)).is_some_and(|zone| zone.is_held);
+            changed.retain(|id| self.options.dnssec_keys == KeyChoice::Current && !is_held(id));
+            // The round of checks says how far the new serials must skip.
+            restore::notice(backup, clock.now()).await?;
+            for id in &changed {
+                backup.transact(|tx| Box::pin(skip_check(tx, *id, clock.now()))).await?;
+            }
+            recovery::publish(backup, clock, changed).await?;
+        }
+        Ok(())
     }
 
     /// Name servers go on serving the dropped zones, and only the replaced database knows their owners.
@@ -76,18 +107,13 @@ async fn is_unknown(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
         && zones::by_name(tx, &zone.name).await?.iter().all(|other| other.pool_id != zone.pool_id))
 }
 
-/// Gives the zones the NS records and addresses of the ledger's pools. A producer would do so only after the older ones
-/// had been served, and resolvers would cache those.
-pub(super) async fn put_pool_records(backup: &Store) -> Result<(), BackupError> {
-    for pool in backup.read(|tx| Box::pin(pools::list(tx))).await? {
-        if backup.read(|tx| Box::pin(pool_work::is_unfinished(tx, pool.id, pool.version))).await? {
-            let clock = Clock::system();
-            let synced = sync_ns_records(backup, clock, &pool, Fence::NONE, None, MAX_POOL_BATCHES).await;
-            let changed = synced.map_err(|error| refused(error.to_string()))?;
-            // The round of checks says how far the new serials must skip.
-            restore::notice(backup, clock.now()).await?;
-            recovery::publish(backup, clock, changed).await?;
-        }
+/// Lets a zone be published before its name servers have been asked, as the signing with restored keys does.
+async fn skip_check(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
+    if let Some((mut zone, check)) = serial_checks::lock(tx, id).await?
+        && !check.is_held
+    {
+        let serial = zone.serial;
+        serials::apply(tx, &mut zone, check, Cause::LostCopy(serial), now).await?;
     }
     Ok(())
 }

@@ -111,7 +111,10 @@ impl Restore<'_> {
             // Servers that follow a catalog would drop a zone that stayed saved for lack of an owner.
             let choice = Choice { project: Some(ProjectId::new(saved::ADMIN_PROJECT)), ..Choice::default() };
             saved::apply(backup, &choice, began_at, print).await?;
-            super::on_purpose::put_pool_records(backup).await?;
+            // Without a ledger, the pools are the backup's, and its keys may not be those in use.
+            if has_ledger {
+                self.put_pool_records(current.as_ref(), backup).await?;
+            }
         }
         if options.revokes_credentials {
             revoke_all(backup, print).await?;
