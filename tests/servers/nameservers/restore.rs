@@ -200,7 +200,7 @@ fn verify_accepts_an_nsec3_zone_on_powerdns() {
 
 #[test]
 fn verify_removes_no_zone_that_it_cannot_save() {
-    let settings = "worker.xfr.max_records = 1\n";
+    let settings = "[worker.xfr]\nmax_records = 1\n";
     let cloud =
         Deployment::start_with(None, settings, |mdns| vec![NameServer::start(Product::PowerDns, mdns)]);
     let zone = create_zone(&cloud.ordain, "lost.example.");
