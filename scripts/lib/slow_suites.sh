@@ -31,7 +31,7 @@ rabbitmq4_tests() {
     return "$status"
 }
 
-# The modules named `slow`: long simulations, rolling upgrades, real clients, Keystone and Designate.
+# The slow Rust tests: long simulations, floods, large inputs, rolling upgrades, real clients, Keystone and Designate.
 suite_rust() {
     step "build the previous release" scripts/lib/previous.sh
     step "install Prometheus" scripts/lib/install.sh prometheus
