@@ -28,6 +28,7 @@ use ordain_store::repo::admin::tsig_keys;
 use ordain_store::repo::{catalogs, former_sources, pools, published, serial_checks, zones};
 use ordain_store::{Store, StoreError, Tx};
 use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
 
 use self::content::Content;
 use super::Dependencies;
@@ -46,6 +47,8 @@ const CONCURRENT_ZONES: usize = 4;
 const MAX_PRINTED_RECORDS: usize = 50;
 /// Queries in a row without an answer, after which a server is left out.
 const MAX_TIMEOUTS: u32 = 8;
+const CHILD_REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Compares one pool with its name servers.
 #[derive(Debug)]
@@ -394,7 +397,7 @@ impl Verifier {
         // A server may refuse to remove a zone before its children.
         let mut unknown = Vec::from_iter(unknown);
         unknown.sort_by_key(|name| Reverse(name.label_count()));
-        let mut problems = 0;
+        let (mut problems, mut parents) = (0, BTreeSet::new());
         for name in unknown {
             let mut outcome = Err(String::new());
             if let Some(backend) = remover {
@@ -407,10 +410,15 @@ impl Verifier {
                 let zone = ZoneSpec { id: ZoneId::random(), name: name.clone() };
                 let removed = match objection {
                     Some(objection) => Err(objection),
-                    None => backend.ensure_absent(&zone, false).await.map_err(|error| error.to_string()),
+                    None => remove(backend, &zone, parents.contains(&name))
+                        .await
+                        .map_err(|error| error.to_string()),
                 };
+                if removed.is_ok() {
+                    parents.extend(name.ancestors());
+                }
                 outcome = removed
-                    .map(|_| String::from("; removed"))
+                    .map(|()| String::from("; removed"))
                     .map_err(|error| format!("; not removed: {error}"));
             }
             problems += u64::from(outcome.is_err());
@@ -418,5 +426,16 @@ impl Verifier {
             print(&format!("{subject} has {name}, which the database lacks{outcome}"));
         }
         Ok(problems)
+    }
+}
+
+/// A server may still be deleting the zone's child, and refuses to delete its parent until then.
+async fn remove(backend: &dyn Backend, zone: &ZoneSpec, had_child: bool) -> Result<(), BackendError> {
+    let deadline = Instant::now() + CHILD_REMOVAL_TIMEOUT;
+    loop {
+        match backend.ensure_absent(zone, false).await {
+            Err(_) if had_child && Instant::now() < deadline => sleep(RETRY_DELAY).await,
+            outcome => return outcome.map(drop),
+        }
     }
 }
