@@ -88,7 +88,9 @@ fn begins_with(variable: &str, beginnings: &[&str]) -> bool {
 
 /// Returns the variables that apply, and the names of those that do not.
 fn choose_variables(all: HashMap<String, String>) -> (HashMap<String, String>, Vec<String>) {
-    let (mut inherited, mut own, mut ignored) = (HashMap::new(), Vec::new(), Vec::new());
+    let mut inherited = HashMap::new();
+    let mut own = Vec::new();
+    let mut ignored = Vec::new();
     for (name, value) in all {
         let meant = name.strip_prefix(OWN_PREFIX).map(|key| format!("ORDAIN__{key}"));
         if begins_with(meant.as_ref().unwrap_or(&name), &IGNORED_VARIABLES)

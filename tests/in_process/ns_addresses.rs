@@ -372,7 +372,7 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
 
         // A real domain needs no check to count as delegated here.
         set_pool(&world, &["ns1.shop.org."]).await?;
-        // Nobody needs the zone while it has no address.
+        // A zone without the name server's address can be deleted.
         let empty = api.create_zone("shop.org.").await?.id;
         api.delete_zone(&empty).await?;
         world.zone_reaches(&empty, Status::Deleted).await?;
