@@ -5,7 +5,6 @@
 //! - The controls outlast a restart of the deployment, which keeps its ports.
 
 use std::collections::HashSet;
-use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -21,7 +20,8 @@ use ordain_store::{Store, StoreError};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Deployment, connect};
+use super::connect;
+use super::kept_ports::KeptPorts;
 use crate::actors::mdns::Follower;
 use crate::actors::producer::table::DNSSEC;
 use crate::actors::reconcile::TaskWatch;
@@ -34,9 +34,6 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a test's own wait lasts.
 const SERVED_TIMEOUT: Duration = Duration::from_secs(60);
 const PUBLISH_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How long a restart waits for the name server's ports to be released.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const ZONES_PER_STATEMENT: usize = 500;
 
 /// Clones share their state, so the processes of a simulated cluster have the same controls.
@@ -49,6 +46,7 @@ pub(crate) struct Controls {
     pub(super) heartbeats: Tasks,
     /// All periodic tasks except the heartbeats.
     pub(crate) tasks: Tasks,
+    pub(crate) ports: KeptPorts,
     name_servers: Arc<Mutex<Vec<Weak<Follower>>>>,
     /// With the time that had been skipped.
     seed: Arc<Mutex<Option<(Snapshot, Duration)>>>,
@@ -83,6 +81,7 @@ impl Controls {
             shift,
             heartbeats: Tasks::default(),
             tasks: Tasks::default(),
+            ports: KeptPorts::default(),
             name_servers: Arc::default(),
             seed: Arc::default(),
         }
@@ -218,6 +217,7 @@ impl Controls {
     /// new one below `parent`, so that no late write of the stopped services reaches it.
     pub(crate) async fn reset(&self, config: &Settings, old: &Store, parent: &Path) -> Result<Store, String> {
         let (seed, skipped) = self.seed()?;
+        self.ports.reserve(config).await;
         self.interceptor.reset();
         self.publishing.set(Publishing::Normal);
         self.name_servers.lock().clear();
@@ -230,24 +230,4 @@ impl Controls {
 async fn pending_zones(store: &Store) -> Result<HashSet<ZoneId>, StoreError> {
     let zones = store.read(|tx| Box::pin(zones::pending(tx))).await?;
     Ok(zones.into_iter().collect())
-}
-
-/// Writes the chosen ports into the configuration, for the next start.
-pub(crate) fn keep_ports(config: &mut Settings, deployment: &Deployment) {
-    let bound = [deployment.api_address(), deployment.dns_address()];
-    for (listen, bound) in [&mut config.api.listen, &mut config.mdns.listen].into_iter().zip(bound) {
-        if let Some((first, bound)) = listen.first_mut().zip(bound) {
-            *first = bound;
-        }
-    }
-}
-
-/// Waits until the name server's ports can be bound. After the timeout, start-up reports the one that cannot.
-pub(crate) async fn await_free_ports(config: &Settings) {
-    let is_free =
-        |at: &SocketAddr| at.port() == 0 || TcpListener::bind(at).is_ok() && UdpSocket::bind(at).is_ok();
-    let deadline = Instant::now() + CLOSE_TIMEOUT;
-    while !config.mdns.listen.iter().all(is_free) && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
-    }
 }

@@ -11,8 +11,9 @@ use ordain_domain::dns::host_port::HostPort;
 use ordain_runtime::clock::Clock;
 use ordain_store::Store;
 
-use super::controls::{Controls, await_free_ports, keep_ports};
+use super::controls::Controls;
 use super::fake_pool::FakePool;
+use super::kept_ports::keep_ports;
 use super::{Dependencies, Deployment, Services, StartError, open_store};
 use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
@@ -171,7 +172,6 @@ impl EphemeralServer {
         }
         self.store = self.controls.reset(&self.settings, &self.store, &self.folder).await?;
         self.fakes.net.reset();
-        await_free_ports(&self.settings).await;
         self.launch().await.map_err(|error| format!("{:#}", anyhow::Error::from(error)))?;
         self.controls.publish_seed(&self.store).await;
         Ok(())

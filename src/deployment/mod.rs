@@ -22,6 +22,7 @@ pub(crate) mod former_defaults;
 pub(crate) mod host_setup;
 mod http;
 mod instances;
+pub(crate) mod kept_ports;
 pub(crate) mod ledger;
 pub(crate) mod mdns_handle;
 mod native_pool;

@@ -30,7 +30,8 @@ use crate::actors::sink::Handlers;
 use crate::actors::sink::api::{Inject, Report, Sink};
 use crate::actors::worker::backends::Backends;
 use crate::deployment::{
-    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, controls, fake_pool, open_store,
+    Dependencies, Deployment, ServiceName, Services, SinkOptions, StartError, fake_pool, kept_ports,
+    open_store,
 };
 use crate::dns::fake_server::FakeServer;
 use crate::dns::fake_server::socket::Sockets;
@@ -154,6 +155,7 @@ impl World {
         let Self { spec, time, net, store, deployment, worker, cluster, host, .. } = self;
         kill((deployment, worker), cluster.as_ref(), &net, &host).await;
         if !outage.is_zero() {
+            net.controls.ports.reserve(&spec.settings).await;
             tokio::time::sleep(outage).await;
         }
         Box::pin(Self::begin(spec, time, net, store, host, cluster)).await
@@ -250,7 +252,7 @@ impl World {
         if let Some(handlers) = spec.sink.clone() {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
-        controls::await_free_ports(&spec.settings).await;
+        net.controls.ports.reserve(&spec.settings).await;
         let settings = spec.settings.clone();
         let launch = move || async move { Deployment::launch_with(settings, &services, dependencies).await };
         let mut deployment = host.run(launch).await??;
@@ -263,7 +265,7 @@ impl World {
             deployment.health().condition(ServiceName::Central.as_str()).set_healthy();
         }
         deployment.ready().await?;
-        controls::keep_ports(&mut spec.settings, &deployment);
+        kept_ports::keep_ports(&mut spec.settings, &deployment);
         if cluster.is_none() {
             net.own.put(deployment.responder());
         }

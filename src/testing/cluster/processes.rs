@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 
 use crate::deployment::ServiceName::{self, Api, Central, Mdns, Producer, Worker};
 use crate::deployment::mdns_handle::MdnsHandle;
-use crate::deployment::{Dependencies, Deployment, Services, StartError, controls};
+use crate::deployment::{Dependencies, Deployment, Services, StartError, kept_ports};
 use crate::http::ServerHandle;
 use crate::testing::liveness::CoordinatorLink;
 use crate::testing::liveness::Liveness;
@@ -162,12 +162,12 @@ impl Processes {
             let link = CoordinatorLink { inner, life: life.clone(), cut: Arc::default() };
             dependencies.coordinator = Some(Arc::new(Client::new(Arc::new(link))));
         }
-        controls::await_free_ports(&node.spec.settings).await;
+        environment.net.controls.ports.reserve(&node.spec.settings).await;
         let settings = node.spec.settings.clone();
         let services = Services::of(&[instance.service]).with_controls(environment.net.controls.clone());
         let mut deployment = Deployment::launch_among_peers(settings, &services, dependencies).await?;
         deployment.ready().await?;
-        controls::keep_ports(&mut node.spec.settings, &deployment);
+        kept_ports::keep_ports(&mut node.spec.settings, &deployment);
         let address = deployment.api_address().or(deployment.dns_address());
         let http_servers = deployment.http_servers();
         node.running = Some(Process { deployment, life });
