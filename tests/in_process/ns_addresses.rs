@@ -384,6 +384,14 @@ fn name_without_an_address_is_a_finding_if_its_domain_is_delegated_here() {
         api.delete_recordset(&unchecked, &first.id).await?;
         let path = format!("/v2/zones/{unchecked}/recordsets/{}", last.id);
         api.delete(&path).await.is(400).mentions("would have no address");
+        let wildcard = api.create_recordset(&unchecked, "*.dns.shop.org.", "A", &["192.0.2.2"]).await?;
+        let unrelated = api.create_recordset(&unchecked, "*.web.shop.org.", "A", &["192.0.2.3"]).await?;
+        set_pool(&world, &["ns1.shop.org.", "ns2.dns.shop.org."]).await?;
+        let path = format!("/v2/zones/{unchecked}/recordsets/{}", wildcard.id);
+        api.delete(&path).await.is(400).mentions("ns2.dns.shop.org. would have no address");
+        api.delete_recordset(&unchecked, &unrelated.id).await?;
+        api.create_recordset(&unchecked, "ns2.dns.shop.org.", "A", &["192.0.2.2"]).await?;
+        api.delete_recordset(&unchecked, &wildcard.id).await?;
         let typo = set_pool(&world, &["ns01.shop.org."]).await.unwrap_err().to_string();
         assert!(typo.contains("ns01.shop.org. has no A or AAAA record"), "{typo}");
         Ok(())

@@ -4,9 +4,10 @@ use ordain_domain::dns::name::Name;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_domain::pool::ns_addresses::{KINDS, listed};
 use ordain_domain::zone::Zone;
+use ordain_domain::zone::lookup::{self, Located};
 use ordain_domain::zone::ownership::Editor;
 use ordain_domain::zone::recordset::Recordset;
-use ordain_store::repo::{pools, recordsets};
+use ordain_store::repo::{occlusion, pools, recordsets};
 use ordain_store::{StoreError, Tx};
 
 use super::{Breach, Write};
@@ -58,21 +59,24 @@ pub(super) async fn without_address(
     let removed =
         Vec::from_iter(writes.iter().enumerate().filter_map(|(at, write)| Some((at, vacated(write)?))));
     let servers = pools::ns_keys(tx).await?;
-    if !removed.iter().any(|(_, set)| servers.contains(&set.name.key())) {
+    if !removed.iter().any(|(_, set)| set.name.is_wildcard() || servers.contains(&set.name.key())) {
         return Ok(Vec::new());
     }
     let mut breaches = Vec::new();
     for (name, pool) in ns_addresses::needed_names(tx, zone).await? {
-        let removed = Vec::from_iter(removed.iter().filter(|(_, set)| set.name == name));
+        // The addresses may be a wildcard's.
+        let path = occlusion::load_path(tx, zone.id, &zone.name, &name).await?;
+        let Located::Owner(owner) = lookup::locate(&zone.name, &name, &path) else { continue };
+        let removed = Vec::from_iter(removed.iter().filter(|(_, set)| set.name == owner));
         let Some((at, _)) = removed.first() else { continue };
         let mut written = writes.iter().filter_map(|write| write.after.as_ref());
         // The addresses that the pool lists come back by themselves.
         let mut has_address = listed(&pool).contains_key(&name.key())
-            || written.any(|set| set.name == name && gives_addresses(set));
+            || written.any(|set| [&name, &owner].contains(&&set.name) && gives_addresses(set));
         for kind in KINDS {
             // An ALIAS takes its addresses with it.
             let stays = removed.iter().all(|(_, set)| ![kind, RecordType::ALIAS].contains(&set.kind));
-            let stored = recordsets::by_name_type(tx, zone.id, &name, kind).await?;
+            let stored = recordsets::by_name_type(tx, zone.id, &owner, kind).await?;
             has_address |= stays && stored.as_ref().is_some_and(gives_addresses);
         }
         if !has_address {
