@@ -42,7 +42,7 @@ pub(crate) async fn ask_parent(
     let client = Client::new(exchange, resolvers);
     let zone = wire_name(zone).map_err(|error| error.to_string())?;
     let found = client.find_parent(&zone).await.and_then(|(name, hosts)| Some((own_name(&name)?, hosts)));
-    let (name, mut hosts) = found.ok_or("the configured resolvers did not find the parent zone")?;
+    let (name, mut hosts) = found.ok_or("the resolvers did not find the parent zone")?;
     hosts.sort();
     hosts.truncate(MAX_HOSTS);
     let addresses = join_all(hosts.iter().map(|host| client.addresses(host))).await.concat();

@@ -12,8 +12,8 @@ section! {
     pub struct DelegationConfig {
         /// Recursive resolvers, as address and port, through which workers find the servers of a parent zone.
         /// Its DS records can stop a change that removes a key, but never advance a rollover. If empty, the
-        /// resolvers of the section dnssec are used. Without any, the system's are asked only before a
-        /// signed zone loses a key.
+        /// resolvers of the section dnssec are used. Without any, the system's are asked, except before
+        /// the creation of an empty zone.
         pub resolvers: Vec<SocketAddr> = get(Vec::new());
         /// How often the zones of the default pool are checked for a lost delegation, a wrong DS record or wrong
         /// glue, which `ordain status` then reports; 0 for never.

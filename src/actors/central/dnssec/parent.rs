@@ -67,7 +67,7 @@ impl CentralService {
         let (state, is_hosted) = read.await?;
         let is_needed = !is_hosted && needs_answer(state.as_ref().map(|state| &state.lifecycle));
         if is_needed || !self.parents.lookups.covers(&zone.name) {
-            return self.ask_before_removal(cx, &zone.name).await;
+            return self.ask_parent(cx, &zone.name, false).await;
         }
         // The transaction uses this answer only if it finds another state.
         Ok(Answer::Unknown(String::from("the zone changed during the request")))

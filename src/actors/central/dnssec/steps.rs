@@ -52,7 +52,7 @@ impl Handle<ReportDnssecChecks> for CentralService {
         let (asking, others): (Vec<_>, Vec<_>) =
             m.zones.iter().partition(|zone| removals.contains_key(&zone.id));
         let removals = &removals;
-        let ask = |id: ZoneId| async move { self.ask_before_removal(cx, removals.get(&id)?).await.ok() };
+        let ask = |id: ZoneId| async move { self.ask_parent(cx, removals.get(&id)?, false).await.ok() };
         // The other zones, whose signatures may be due, do not wait for these lookups.
         let (answers, of_others) = join(
             join_all(Vec::from_iter(asking.iter().map(|checked| ask(checked.id)))),

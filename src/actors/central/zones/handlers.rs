@@ -191,8 +191,11 @@ impl CentralService {
         let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
         self.check_masters(cx, &m.masters).await?;
         let parent = match m.kind {
-            ZoneKind::Primary => self.ask_parent_within(cx, &m.name, force, MAX_PARENT_WAIT).await?,
-            ZoneKind::Secondary | ZoneKind::Catalog => Answer::NotAsked,
+            // Without access to the internet, the system's resolvers would delay every creation.
+            ZoneKind::Primary if force || self.parents.lookups.are_configured() => {
+                self.ask_parent_within(cx, &m.name, force, MAX_PARENT_WAIT).await?
+            }
+            _ => Answer::NotAsked,
         };
         let now = self.clock.now();
         Ok(NewZone {

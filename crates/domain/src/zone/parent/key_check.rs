@@ -40,7 +40,7 @@ const EXCHANGE: &str = "The pool's name servers would answer for this zone at on
 pub enum Answer {
     /// The caller overrides the check.
     Forced,
-    /// No resolvers are configured, or no registry delegates such a name.
+    /// No resolvers are configured and the system's give no answer, or no registry delegates such a name.
     NotAsked,
     /// Why the lookup failed.
     Unknown(String),
@@ -80,11 +80,20 @@ pub struct Stored {
     pub deleted: Option<Lifecycle>,
 }
 
-/// True for a name of RFC 2606, which no user can have delegated on the internet.
+/// True for a name that is reserved for examples (RFC 2606, 3849, 5737), which no user can have delegated on the
+/// internet.
 pub fn is_reserved(zone: &Name) -> bool {
     let key = zone.key();
     let labels = Vec::from_iter(key.rsplit_terminator('.'));
-    matches!(labels.as_slice(), ["example", ..] | ["com" | "net" | "org", "example", ..])
+    matches!(
+        labels.as_slice(),
+        ["example", ..]
+            | ["com" | "net" | "org", "example", ..]
+            | ["arpa", "in-addr", "192", "0", "2", ..]
+            | ["arpa", "in-addr", "198", "51", "100", ..]
+            | ["arpa", "in-addr", "203", "0", "113", ..]
+            | ["arpa", "ip6", "2", "0", "0", "1", "0", "d", "b", "8", ..]
+    )
 }
 
 impl Arrival<'_> {

@@ -39,8 +39,8 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone)]
 pub(crate) struct ParentLookups {
     resolvers: Vec<HostPort>,
-    /// The resolvers are the system's, because none are configured. They then guard only the removal of keys, and their
-    /// silence stops nothing, because the site may have no access to the internet.
+    /// The resolvers are the system's, because none are configured. Their silence then stops nothing, because the site may
+    /// have no access to the internet.
     are_assumed: bool,
     turns: FairLimit,
 }
@@ -104,28 +104,7 @@ impl CentralService {
     ) -> Result<Answer, Fault> {
         if force {
             return Ok(Answer::Forced);
-        } else if !self.parents.lookups.are_configured() {
-            return Ok(Answer::NotAsked);
-        }
-        self.ask_in_turn(permit, cx, zone, limit).await
-    }
-
-    /// Like [`Self::ask_parent`], for a step that removes a key. It needs no configured resolvers.
-    pub(super) async fn ask_before_removal(&self, cx: &Cx, zone: &Name) -> Result<Answer, Fault> {
-        Ok(match self.ask_in_turn(&mut None, cx, zone, MAX_WAIT).await? {
-            Answer::Unknown(_) if !self.parents.lookups.are_configured() => Answer::NotAsked,
-            answer => answer,
-        })
-    }
-
-    async fn ask_in_turn(
-        &self,
-        permit: &mut Option<Permit>,
-        cx: &Cx,
-        zone: &Name,
-        limit: Duration,
-    ) -> Result<Answer, Fault> {
-        if !self.parents.lookups.covers(zone) {
+        } else if !self.parents.lookups.covers(zone) {
             return Ok(Answer::NotAsked);
         }
         // Each wait leaves the request time for its transaction.
@@ -142,7 +121,7 @@ impl CentralService {
             Ok(parent) => Answer::Found(parent),
             Err(reason) => {
                 tracing::info!(%zone, reason, "failed to ask the parent zone for its DS records");
-                Answer::Unknown(reason)
+                if self.parents.lookups.are_configured() { Answer::Unknown(reason) } else { Answer::NotAsked }
             }
         })
     }
@@ -175,6 +154,8 @@ mod tests {
             (false, true, "shop.org.", true),
             (false, true, "example.org.", false),
             (false, true, "shop.test.", false),
+            (false, true, "2.0.192.in-addr.arpa.", false),
+            (false, true, "3.0.192.in-addr.arpa.", true),
             (true, true, "example.org.", true),
         ] {
             let mut settings = Settings::default();
