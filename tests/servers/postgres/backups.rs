@@ -132,7 +132,12 @@ async fn backup_under_writes_restores_to_the_same_answers_and_can_be_undone() {
     site.server.put(&format!("{}/dnssec", site.zone), json!({"enabled": true})).is(200);
     site.database().await.batch_execute("GRANT SELECT ON zones TO pg_monitor").await.unwrap();
     let schema = site.schema().await;
+    let copy_of_an_instance = "INSERT INTO service_statuses SELECT (jsonb_populate_record(s, jsonb_build_object(\
+        'id', gen_random_uuid(), 'hostname', 'removed'))).* FROM service_statuses s LIMIT 1";
+    assert_eq!(site.database().await.execute(copy_of_an_instance, &[]).await.unwrap(), 1);
     let (_, early) = site.run_under_writes("db backup backup.db", "early");
+    let remove = "DELETE FROM service_statuses WHERE hostname = 'removed'";
+    assert_eq!(site.database().await.execute(remove, &[]).await.unwrap(), 1);
     site.add("late");
     assert!(site.run("status").unwrap_or_else(|text| text).contains("backup.db on "));
 
@@ -149,6 +154,7 @@ async fn backup_under_writes_restores_to_the_same_answers_and_can_be_undone() {
     idle.batch_execute("BEGIN; DELETE FROM tlds").await.unwrap();
     let (printed, during) = site.run_under_writes("db restore backup.db", "during");
     assert!(printed.contains("the hosts go back to it"), "{printed}");
+    assert_eq!(site.database().await.execute(remove, &[]).await.unwrap(), 0, "the removed host is back");
     until_async("the backup's answers", async || {
         assert!(site.is_served("www").await, "DNS has stopped");
         !site.is_served("late").await

@@ -9,7 +9,7 @@ use std::fmt::Display;
 
 use ordain_runtime::clock::Clock;
 use ordain_store::backup::{Draft, Dump, Replacement};
-use ordain_store::repo::admin::deployment;
+use ordain_store::repo::admin::{deployment, statuses};
 use ordain_store::repo::recovery;
 use ordain_store::{Store, StoreError};
 
@@ -163,6 +163,12 @@ impl Restore<'_> {
             revoke_all(backup, print).await?;
         }
         self.conclude(backup, current.as_ref()).await?;
+        // The hosts do not go back, and the backup's heartbeats would show them as lost. This comes last, because the
+        // steps above date the backup by those.
+        if let Some(replaced) = replaced {
+            let instances = replaced.read(|tx| Box::pin(statuses::all(tx))).await?;
+            backup.transact(|tx| Box::pin(statuses::replace_all(tx, &instances))).await?;
+        }
         Ok(is_whole)
     }
 }

@@ -77,6 +77,15 @@ pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), St
     tx.run(sql, status.values(())?).await.map(drop)
 }
 
+/// Replaces all instances by these.
+pub async fn replace_all(tx: &mut dyn Tx, statuses: &[ServiceStatus]) -> Result<(), StoreError> {
+    tx.run("DELETE FROM service_statuses", args![]).await?;
+    for status in statuses {
+        heartbeat(tx, status).await?;
+    }
+    Ok(())
+}
+
 /// Dates back the heartbeats that a clock has written while it was over a minute ahead. Such a heartbeat would stay the
 /// latest, so the deployment would seem to have stopped.
 pub async fn date_back(tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
