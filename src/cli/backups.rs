@@ -57,11 +57,14 @@ pub(super) struct Drill {
 
 #[derive(Debug, Args)]
 pub(super) struct Unpack {
-    /// A backup of PostgreSQL, such as the one that an upgrade has saved.
+    /// The backup that the upgrade has saved.
     file: PathBuf,
-    /// The target: postgresql://USER:PASSWORD@HOST/DATABASE.
+    /// On PostgreSQL, the empty target: postgresql://USER:PASSWORD@HOST/DATABASE.
     #[arg(long, env = "ORDAIN_UNPACK_TO", hide_env_values = true, value_name = "URL")]
-    to: String,
+    to: Option<String>,
+    /// Also if a signed zone loses a key that its parent's DS records may name.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     from: Configured,
 }
@@ -147,11 +150,12 @@ impl Drill {
 
 impl Unpack {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let config = self.from.settings(Needs::DATABASE)?;
-        database_name::print_argument("target", &self.to);
+        let config = self.from.load()?;
+        if let Some(url) = &self.to {
+            database_name::print_argument("target", url);
+        }
         super::run_in_system(async move {
-            let version = backups::unpack(&config, &self.file, &self.to).await?;
-            super::print_stdout(format_args!("unpacked, with schema version {version}\n"))
+            Ok(backups::unpack(&config, &self.file, self.to.as_deref(), self.force, &print).await?)
         })
     }
 }

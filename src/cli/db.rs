@@ -32,7 +32,7 @@ pub(super) enum Db {
     Restore(backups::Restore),
     /// Prove a backup: load every zone and open every secret of it. No name server or broker is contacted.
     Drill(backups::Drill),
-    /// Write a backup of PostgreSQL into an empty database without migrating it, to revert an upgrade.
+    /// Revert an upgrade: put its backup in the place of a SQLite database, or into an empty one of PostgreSQL.
     Unpack(backups::Unpack),
     /// Make a copy of the database a deployment of its own, so that it runs beside the original.
     Detach(backups::Detach),

@@ -77,6 +77,13 @@ async fn open_url(config: &Settings, url: &str) -> Result<Store, BackupError> {
     Ok(open_store(&config).await?)
 }
 
+/// Opens a SQLite database other than the configured one.
+async fn open_file(config: &Settings, file: &Path) -> Result<Store, BackupError> {
+    let mut config = config.clone();
+    config.database.url = DatabaseUrl::SqliteFile(file.to_owned());
+    Ok(open_store(&config).await?)
+}
+
 /// A checked copy of a backup file with the current schema, which is deleted when this is dropped.
 #[derive(Debug)]
 struct PrivateCopy {
@@ -137,9 +144,7 @@ impl PrivateCopy {
 
     /// Opens and migrates the copy in `folder`. `None` if it lacks Ordain's schema.
     async fn open(config: &Settings, folder: TempDir) -> Result<Option<Self>, BackupError> {
-        let mut config = config.clone();
-        config.database.url = DatabaseUrl::SqliteFile(folder.path().join(Self::FILE));
-        let store = open_store(&config).await?;
+        let store = open_file(config, &folder.path().join(Self::FILE)).await?;
         let Some(version) = store.schema_version().await? else { return Ok(None) };
         if version < Store::latest_version() {
             store.migrate().await?;

@@ -1,40 +1,148 @@
-//! `ordain db unpack`: writes a backup of PostgreSQL into an empty database, for the release that has made its data.
+//! `ordain db unpack`: brings a backup into use without migrating it, for the release that has made its data.
+//!
+//! Invariant: that release knows no ledger, so a backup that lacks a key which a parent may name needs `force`.
 
+use std::collections::HashSet;
+use std::fmt::Display;
 use std::path::Path;
 
 use futures::future::LocalBoxFuture;
-use ordain_config::Settings;
+use ordain_config::{DatabaseUrl, Settings};
+use ordain_domain::dns::name::Name;
+use ordain_domain::dnssec::lifecycle::Lifecycle;
+use ordain_runtime::clock::Clock;
 use ordain_store::backup::Replacement;
 use ordain_store::repo::admin::deployment;
+use ordain_store::repo::dnssec;
+use ordain_store::{Store, backup_sqlite};
 
-use super::{BackupError, failed_with, open_dump, open_url};
+use super::restore::report::first_names;
+use super::restore::{lock_sqlite, refused};
+use super::{BackupError, Print, PrivateCopy, failed, failed_with, open_dump, open_file, open_url};
+use crate::deployment::open_store;
 
-/// Loads the backup `file` into the database at `url`, and leaves its schema as it is. Returns the schema's version.
+/// Loads a backup of PostgreSQL into the empty database at `url`, or puts one of SQLite in the configured database's
+/// place. Its schema stays as it is.
 ///
 /// # Errors
-/// If the backup is unusable, or the database fails or has tables. The database is then unchanged.
+/// If the backup is unusable or would break a signed zone, or the target fails or is in use. Nothing is then changed.
 #[inline(never)]
 pub fn unpack<'a>(
     settings: &'a Settings,
     file: &'a Path,
-    url: &'a str,
-) -> LocalBoxFuture<'a, Result<u32, BackupError>> {
+    url: Option<&'a str>,
+    force: bool,
+    print: Print<'a>,
+) -> LocalBoxFuture<'a, Result<(), BackupError>> {
     Box::pin(async move {
-        let refused = |reason: &str| BackupError::Refused(format!("{reason}; nothing was changed"));
+        let unpack = Unpack { settings, file, force, print };
+        match (url, &settings.database.url) {
+            (Some(url), DatabaseUrl::Postgres(_)) => unpack.load_postgres(url).await,
+            (Some(url), _) if force => unpack.load_postgres(url).await,
+            (Some(_), _) => Err(unknown_keys("the configuration names no PostgreSQL database")),
+            (None, DatabaseUrl::SqliteFile(database)) => unpack.replace_sqlite(database).await,
+            (None, _) => Err(refused("name an empty PostgreSQL database with --to")),
+        }
+    })
+}
+
+struct Unpack<'a> {
+    settings: &'a Settings,
+    file: &'a Path,
+    force: bool,
+    print: Print<'a>,
+}
+
+impl Unpack<'_> {
+    async fn load_postgres(&self, url: &str) -> Result<(), BackupError> {
+        let Self { settings, file, print, .. } = self;
         let dump = open_dump(file)?.ok_or_else(|| refused("that is no backup of PostgreSQL"))?;
         let target = open_url(settings, url).await?;
         if target.read(|tx| Box::pin(deployment::is_used(tx, false))).await? {
             return Err(refused("the target has tables, so create a new database"));
         }
+        if !self.force {
+            self.expect_keys_of(&open_store(settings).await?, &std::env::temp_dir()).await?;
+        }
         let replacement = Replacement::begin(&target).await?;
         let outcome = async {
             replacement.load_unchanged(&dump).await.map_err(failed_with("use the backup", file))?;
             replacement.stop_writes().await?;
-            replacement.commit().await?;
-            Ok(dump.version)
+            Ok::<_, BackupError>(replacement.commit().await?)
         }
         .await;
         replacement.end().await;
-        outcome
-    })
+        outcome.map(|()| print(&format!("unpacked, with schema version {}", dump.version)))
+    }
+
+    async fn replace_sqlite(&self, path: &Path) -> Result<(), BackupError> {
+        let Self { settings, file, print, .. } = self;
+        if open_dump(file)?.is_some() {
+            return Err(refused("that is a backup of PostgreSQL, so name an empty database with --to"));
+        }
+        let database = lock_sqlite(path, file)?
+            .ok_or_else(|| refused(format!("a process is using {}; stop Ordain first", path.display())))?;
+        // No copy is migrated here, because a migration that fails is a reason to revert.
+        let folder = PrivateCopy::new_folder(database.folder())?;
+        let [ready, checked, upgraded] =
+            ["ready.db", "checked.db", "upgraded.db"].map(|name| folder.path().join(name));
+        backup_sqlite(file, &checked).map_err(failed("copy", file))?;
+        if open_file(settings, &checked).await?.schema_version().await?.is_none() {
+            return Err(refused(format!("{} is not a database of Ordain", file.display())));
+        }
+        if !self.force {
+            if !database.copy_to(&upgraded).map_err(failed("write", &upgraded))? {
+                return Err(unknown_keys("the database is missing or damaged"));
+            }
+            self.expect_keys_of(&open_file(settings, &upgraded).await?, folder.path()).await?;
+        }
+        backup_sqlite(file, &ready).map_err(failed("write", &ready))?;
+        let suffix = format!(".before-unpack-{}", Clock::system().now().millis());
+        if let Some(aside) = database.replace(&ready, &suffix).map_err(failed("replace", path))? {
+            print(&format!("the upgraded database is now {}", aside.display()));
+        }
+        print("unpacked; install the old release now, because this one would upgrade the database again");
+        Ok(())
+    }
+
+    /// Fails if a zone of `upgraded` would lose a key that its parent may name. `folder` gets a copy of the backup.
+    async fn expect_keys_of(&self, upgraded: &Store, folder: &Path) -> Result<(), BackupError> {
+        match upgraded.schema_version().await.map_err(unknown_keys)? {
+            None => return Err(unknown_keys("the configured database is empty")),
+            // The upgrade has failed, so this release has made no keys.
+            Some(version) if version < Store::latest_version() => return Ok(()),
+            Some(_) => {}
+        }
+        let mut signed =
+            upgraded.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await.map_err(unknown_keys)?;
+        signed.retain(|(_, keys)| keys.may_have_ds());
+        if signed.is_empty() {
+            return Ok(());
+        }
+        let backup = PrivateCopy::of(self.settings, self.file, folder).await?;
+        let saved = backup.store.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await?;
+        let saved: HashSet<_> = saved.iter().flat_map(entry_keys).collect();
+        signed.retain(|zone| !entry_keys(zone).all(|key| saved.contains(&key)));
+        if signed.is_empty() {
+            return Ok(());
+        }
+        Err(refused(format!(
+            "zones would fail validation, because the backup lacks their key-signing keys ({}). While this \
+             release is running, run `ordain zone dnssec disable ZONE` for each, and wait until it is unsigned. If \
+             their parents have no DS records of those keys, add --force",
+            first_names(signed.iter().map(|(name, _)| name.as_str()).collect(), " ")
+        )))
+    }
+}
+
+fn unknown_keys(cause: impl Display) -> BackupError {
+    refused(format!(
+        "cannot read the DNSSEC keys in use, which the backup must have: {cause}; to go on, add --force"
+    ))
+}
+
+/// The keys that a DS record can name, each with its zone.
+fn entry_keys((zone, lifecycle): &(Name, Lifecycle)) -> impl Iterator<Item = (&Name, Vec<u8>)> {
+    let keys = lifecycle.keys.iter().filter(|(key, _)| key.role.signs_keys());
+    keys.map(move |(key, _)| (zone, key.dnskey()))
 }

@@ -45,11 +45,7 @@ async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
     upgraded.assert_recorded_answers().await;
     upgraded.assert_work_continues("").await;
 
-    let saved =
-        rusqlite::Connection::open(folder.path().join(format!("ordain-before-upgrade-v{}.db", before.0)));
-    assert_eq!(saved.unwrap().query_row(EXTENT, [], extent), Ok(before));
-
-    let database = rusqlite::Connection::open(file).unwrap();
+    let database = rusqlite::Connection::open(&file).unwrap();
     let fence: i64 = database.query_row(GREATEST_FENCE, [], |row| row.get(0)).unwrap();
     assert!(fence > reserved.as_i64());
     for source in upgraded.former_sources() {
@@ -66,12 +62,27 @@ async fn sqlite_folder_opens_with_all_its_content(version: &'static str) {
     if release.is_since_0_6() {
         assert_eq!(database.query_row(LOST_ZONES, [], |row| row.get(0)), Ok(1));
     }
+
+    drop(database);
+    let saved = folder.path().join(format!("ordain-before-upgrade-v{}.db", before.0));
+    unpack(folder.path(), &format!("sqlite:{}", file.display()), &[saved.to_str().unwrap(), "--force"])
+        .unwrap();
+    assert_eq!(rusqlite::Connection::open(&file).unwrap().query_row(EXTENT, [], extent), Ok(before));
 }
 
-async fn assert_saved_database_unpacks(folder: &std::path::Path, before: (i32, i64)) {
+/// Runs `db unpack` with a configuration that names the database `upgraded`.
+fn unpack(folder: &std::path::Path, upgraded: &str, arguments: &[&str]) -> Result<String, String> {
+    let config = folder.join("unpack.toml");
+    std::fs::write(&config, format!("database.url = {upgraded:?}")).unwrap();
+    crate::support::server::run(
+        &[&["db", "unpack", "--config", config.to_str().unwrap()], arguments].concat(),
+    )
+}
+
+async fn assert_saved_database_unpacks(folder: &std::path::Path, upgraded: &str, before: (i32, i64)) {
     let file = folder.join(format!("coordinator/ordain-before-upgrade-v{}.db", before.0));
     let url = Postgres::shared().database().await;
-    let unpack = || crate::support::server::run(&["db", "unpack", file.to_str().unwrap(), "--to", &url]);
+    let unpack = || unpack(folder, upgraded, &[file.to_str().unwrap(), "--to", &url]);
     unpack().unwrap();
     assert!(unpack().unwrap_err().contains("the target has tables"));
     let (database, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
@@ -100,7 +111,7 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content(version: &'st
     let before = database.query_one(EXTENT, &[]).await.unwrap();
 
     upgraded.assert_recorded_answers().await;
-    assert_saved_database_unpacks(folder.path(), (before.get(0), before.get(1))).await;
+    assert_saved_database_unpacks(folder.path(), &url, (before.get(0), before.get(1))).await;
     // The killed producer's lease outlasts this test: its shards are free only if the file `seats` is read.
     let listen = free_port();
     let raft = format!(

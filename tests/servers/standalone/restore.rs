@@ -109,6 +109,31 @@ async fn restore_says_what_changes_and_keeps_the_old_database() {
     assert!(host.has_lost_record().await && host.files(".ordain").is_empty());
 }
 
+#[tokio::test]
+async fn revert_refuses_to_lose_a_key_that_a_parent_may_name() {
+    let mut host = BackedUp::new();
+    assert!(host.db("unpack", "backup.db", &[]).unwrap_err().contains("stop Ordain first"));
+    let signing = format!("{}/dnssec", create_zone(&host.server, "signed.example."));
+    host.server.put(&signing, json!({"enabled": true})).is(200);
+    host.server.kill();
+    let database = rusqlite::Connection::open(host.path("ordain.db")).unwrap();
+    // A zone that has moved in has a DS record at once, and no wait for caches.
+    let sql = "UPDATE dnssec_zones SET state = json_set(state, '$.lifecycle.has_moved_in', json('true'))";
+    database.execute(sql, []).unwrap();
+    drop(database);
+    host.db("backup", "signed.db", &[]).unwrap();
+
+    let refusal = host.db("unpack", "backup.db", &[]).unwrap_err();
+    assert!(refusal.contains("key-signing keys (signed.example.)"), "{refusal}");
+    assert!(host.db("unpack", "ordain.toml", &["--force"]).is_err());
+    assert_eq!(host.files("ordain.db.before-unpack-"), [""; 0]);
+    host.db("unpack", "signed.db", &[]).unwrap();
+    host.db("unpack", "backup.db", &["--force"]).unwrap();
+    assert_eq!(host.files("ordain.db.before-unpack-").len(), 2);
+    host.server.start_again();
+    assert!(!host.has_lost_record().await && host.files(".ordain").is_empty());
+}
+
 #[test]
 fn restore_deletes_leftover_copies_except_its_own_source() {
     let mut host = BackedUp::new();

@@ -24,6 +24,7 @@ use ordain_store::repo::identity;
 use ordain_store::{Store, StoreError, key_check};
 
 use self::report::{print_access, print_lines, print_losses};
+pub(super) use self::sqlite::lock as lock_sqlite;
 use super::record::{dump, record_restored};
 use super::{BackupError, Print, failed, open_url};
 use crate::actors::central::ledger::Applied;
@@ -120,7 +121,7 @@ async fn dump_url(config: &Settings, url: &str) -> Result<Draft, BackupError> {
     Ok(draft)
 }
 
-fn refused(reason: impl Into<String>) -> BackupError {
+pub(super) fn refused(reason: impl Into<String>) -> BackupError {
     BackupError::Refused(format!("{}; nothing was changed", reason.into()))
 }
 

@@ -67,6 +67,11 @@ pub(super) fn print_losses(current: &Contents, backup: &Contents, print: Print<'
 pub(super) fn print_access(current: &Contents, restored: &Contents, print: Print<'_>) {
     if let Some(lost) = only_in(current, restored) {
         print(&format!("in force now, and lost with the restore: {lost}"));
+        print(
+            "create again those that are needed; for the admin.token of a host, run there with the lost token's name \
+             `ordain token create NAME --project admin --roles admin --config /etc/ordain/ordain.toml > \
+             /etc/ordain/admin.token`",
+        );
     }
     if let Some(revived) = only_in(restored, current) {
         print(&format!("back in force: {revived}"));
@@ -104,7 +109,7 @@ fn print_zones<'a>(what: &str, zones: impl Iterator<Item = &'a StoredZone>, prin
 }
 
 /// Sorts and joins names. An ellipsis stands for those beyond the limit.
-fn first_names(mut names: Vec<&str>, separator: &str) -> String {
+pub(in crate::deployment::backups) fn first_names(mut names: Vec<&str>, separator: &str) -> String {
     names.sort_unstable();
     if names.len() > MAX_PRINTED_NAMES {
         names.truncate(MAX_PRINTED_NAMES);

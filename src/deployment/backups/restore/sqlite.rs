@@ -128,7 +128,10 @@ impl Restore<'_> {
 }
 
 /// `None` if a process is using the database.
-fn lock(database: &Path, backup: &Path) -> Result<Option<Unused>, BackupError> {
+pub(in crate::deployment::backups) fn lock(
+    database: &Path,
+    backup: &Path,
+) -> Result<Option<Unused>, BackupError> {
     let backup = backup.canonicalize().map_err(failed("read the backup", backup))?;
     if database.canonicalize().is_ok_and(|database| database == backup) {
         return Err(refused("the backup is the database itself"));

@@ -134,6 +134,14 @@ pub async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<(ZoneId, S
     states(tx, query).await
 }
 
+/// The keys of all zones that are not deleted.
+pub async fn of_live_zones(tx: &mut dyn Tx) -> Result<Vec<(Name, Lifecycle)>, StoreError> {
+    let sql = "SELECT z.name, d.state FROM dnssec_zones d JOIN zones z ON z.id = d.zone_id \
+               WHERE z.deleted = '0' AND z.action <> 'DELETE'";
+    let read = |mut row: Row| Ok((row.name("name")?, row.json::<State>("state")?.lifecycle));
+    tx.rows(sql, args![]).await?.into_iter().map(read).collect()
+}
+
 async fn states(tx: &mut dyn Tx, query: Query) -> Result<Vec<(ZoneId, State)>, StoreError> {
     let read = |mut row: Row| Ok((row.id("zone_id")?, row.json("state")?));
     tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
