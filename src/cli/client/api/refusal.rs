@@ -63,7 +63,10 @@ impl fmt::Display for Refusal {
             parts.extend(kind.into_iter().chain(self.messages()).map(str::to_owned));
         }
         if self.status == StatusCode::UNAUTHORIZED {
-            parts.push(String::from("pass a valid --token or set ORDAIN_TOKEN"));
+            parts.push(String::from(
+                "pass a valid --token or set ORDAIN_TOKEN; if yours has ended, or a restore has lost it, an operator \
+                 makes a new one with `ordain token create`",
+            ));
         }
         f.write_str(&printable(&parts.join(": ")))
     }
