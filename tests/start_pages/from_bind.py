@@ -93,7 +93,7 @@ def leave_the_guide(host: Host) -> None:
     share_a_tsig_key(host)
     host.run("""sed -i 's/^resolvers = .*/resolvers = ["127.0.0.1:9"]/' /etc/ordain/ordain.toml""")
     host.run("systemctl restart ordain")
-    host.run("ordain zone delegation site1.org", "could not be checked: the configured resolvers", status=1)
+    host.run("ordain zone delegation site1.org", "could not be checked: the resolvers", status=1)
     child = "ordain zone import --from 127.0.0.1 lab.example.org"
     host.run(child, "The parent zone is hosted here and has DS records", status=1)
     host.run(f"{child} --key-dir {ZONE_FOLDER}", "(?s)(?=.*at the registrar yourself).*COMPLETE")
