@@ -44,6 +44,8 @@ PRIMARY = "--url http://127.0.0.1:9101"
 
 def start_behind_proxy(host: Host) -> None:
     acme_site.start(host)
+    # The primary of `drive` is on this server's own address.
+    acme_site.CONFIG.write_text(acme_site.CONFIG.read_text() + '\n[worker.xfr]\nallow_masters = ["192.0.2.53/32"]\n')
     set_api_keys(host.text(TRUST[0]))
     host.run(host.text(TRUST[1]), "is valid")
 
