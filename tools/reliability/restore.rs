@@ -1,4 +1,4 @@
-//! Backs up PostgreSQL under load and restores it later, with PostgreSQL's own tools.
+//! Backs up PostgreSQL under load and goes back to that dump later, with `ordain db restore`.
 //!
 //! Invariants: what was acknowledged before the dump began must survive, and what was sent after it ended must be gone.
 //! What overlaps the dump has an unknown outcome. Notifications that are published while central is down must survive.
@@ -41,10 +41,12 @@ pub(crate) async fn back_up_and_restore(
     nova.doubt_since(applied);
     load.between_changes(Oracle::restore).await;
 
-    run(cluster, "dropdb", "ordain").await?;
-    run(cluster, "createdb", "--owner=ordain --encoding=UTF8 --template=template0 ordain").await?;
-    run(cluster, "pg_restore", "--dbname=ordain --no-owner --role=ordain ordain.dump").await?;
-    run(cluster, cluster::program()?, "db status --config central1.toml").await?;
+    // The hosts would take a dump in the database's place for an accident, and recover the later changes.
+    run(cluster, "createdb", "--owner=ordain --encoding=UTF8 --template=template0 ordain_restored").await?;
+    run(cluster, "pg_restore", "--dbname=ordain_restored --no-owner --role=ordain ordain.dump").await?;
+    let url = format!("postgresql://ordain@{}/ordain_restored?sslmode=disable", cluster.address("postgres")?);
+    run(cluster, cluster::program()?, &format!("db restore {url} --config central1.toml")).await?;
+    run(cluster, "dropdb", "ordain_restored").await?;
     cluster.script(&[&["start"], &STOPPED[..]].concat()).await
 }
 
