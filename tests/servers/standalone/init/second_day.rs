@@ -251,7 +251,8 @@ fn restore_names_the_remedy_for_an_admin_token_that_the_backup_lacks() {
     host.run(0, "db backup later.db", "");
     assert!(!host.run(0, "db restore later.db", "").contains("admin.token"));
     let text = host.run(0, "db restore archive.db", "");
-    let remedy = text.split('`').find(|part| part.starts_with("ordain token create")).unwrap();
+    let warning = text.lines().find(|line| line.starts_with("warning: the backup lacks the token")).unwrap();
+    let remedy = warning.split('`').find(|part| part.starts_with("ordain token create")).unwrap();
     let line = remedy.replacen("ordain", "\"$PROGRAM\"", 1);
     host.execute(0, Command::new("sh").args(["-c", &line]).env("PROGRAM", program()), "");
     let _server = host.start();
