@@ -170,8 +170,10 @@ async fn cluster_status_matches_service_statuses() {
             .collect();
         let seen = status(&parts[0]).unwrap();
         let groups = seen["groups"].as_array().unwrap();
-        let members = groups.iter().find(|group| group["group"] == "producer").unwrap()["members"].clone();
-        let agree = members.as_array().unwrap().iter().all(|member| {
+        // On a busy machine, all leases can expire. The group is then missing until the producers join again.
+        let group = groups.iter().find(|group| group["group"] == "producer");
+        let members = group.and_then(|group| group["members"].as_array()).cloned().unwrap_or_default();
+        let agree = members.iter().all(|member| {
             let spans: Vec<String> = member["spans"]
                 .as_array()
                 .unwrap()
@@ -184,10 +186,10 @@ async fn cluster_status_matches_service_statuses() {
                 && stats["shard_ranges"] == spans.join(" ")
                 && stats["session"] == member["session"]
         });
-        if agree && told.len() == 3 {
+        if agree && told.len() == 3 && members.len() == 3 {
             break;
         }
-        assert!(begun.elapsed() < LIMIT, "{told:?} {members}");
+        assert!(begun.elapsed() < LIMIT, "{told:?} {members:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let config = parts[0].config().to_string_lossy().into_owned();
