@@ -113,6 +113,32 @@ fn every_route_refuses_a_zone_without_the_parents_key_unless_forced() {
 }
 
 #[test]
+fn systems_resolvers_stop_an_import_only_by_an_answer() {
+    const DOMAIN: &str = "shop.org.";
+    for (behaviour, expected) in [(ServerBehaviour::Normal, "ERROR"), (ServerBehaviour::Silent, "COMPLETE")] {
+        run(async {
+            let resolver = "127.53.53.53:53".parse().unwrap();
+            let spec =
+                with_fewer_ticks().with_settings(|settings| settings.system_resolvers = vec![resolver]);
+            let world = World::start(spec).await?;
+            for zone in [DOMAIN, "empty.org."] {
+                world.resolver().delegate(zone, "ns.example.net.", &[CHILD_DS]).unwrap();
+            }
+            world.resolver().behave(behaviour);
+            create(&world, "empty.org.", "").await.is(202);
+            let file =
+                format!("$ORIGIN {DOMAIN}\n$TTL 300\n@ SOA ns1.world.test. admin 7 3600 600 86400 300\n");
+            let task = world.api().post(IMPORTS, json!({"zonefile": file})).await.is(202);
+            world.advance(Duration::from_secs(20)).await;
+            let task = finished(&world, task).await;
+            assert_eq!(task["status"], expected, "{task}");
+            assert_eq!(task.to_string().contains("DS record for key 60795"), expected == "ERROR", "{task}");
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn concurrent_creations_are_each_checked_without_a_long_pause() {
     run(async {
         let world = with_parent(&[CHILD_DS]).await?;
