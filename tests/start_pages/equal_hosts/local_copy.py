@@ -25,6 +25,7 @@ from equal_hosts.sample_zones import (
 from equal_hosts.servers import sql
 from equal_hosts.service import (
     SECONDS,
+    SECONDS_FROM_COPY,
     await_end,
     health,
     kill,
@@ -104,7 +105,8 @@ def watch_start(site: Site, host: str, name: str, goal: str) -> None:
     began = time.monotonic()
     while (found := ask((ADDRESSES[host], 53), name, 0.5)) != goal:
         require(found in (SERVFAIL, SILENCE), f"while it starts, {host} gives {found} for {name}")
-        require(time.monotonic() - began < SECONDS, f"{SECONDS} s after its start, {host} gives {found} for {name}")
+        waited = time.monotonic() - began
+        require(waited < SECONDS_FROM_COPY, f"{waited:.0f} s after its start, {host} gives {found} for {name}")
         time.sleep(0.02)
     print(f"  {host} gives {goal} {time.monotonic() - began:.1f} s after its start")
 

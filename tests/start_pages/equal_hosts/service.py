@@ -7,6 +7,8 @@ from equal_hosts.site import SERVICE_PID, THREE, Site
 
 # What "within seconds" may take on a busy machine.
 SECONDS = 15
+# For its first 30 s without a database, a host yields to another one that has read a later heartbeat.
+SECONDS_FROM_COPY = 30 + SECONDS
 CRITICAL = 2
 NO_DNS = "answers no DNS"
 

@@ -27,6 +27,7 @@ from equal_hosts.servers import sql
 from equal_hosts.service import (
     CRITICAL,
     SECONDS,
+    SECONDS_FROM_COPY,
     await_healthy,
     require_no_dns_reported,
     require_unhealthy,
@@ -276,7 +277,7 @@ def restart_beside_empty_database(zones: Zones) -> None:
 
     empty_database(site)
     restart(site, UNFIT)
-    within(SECONDS, f"{UNFIT} answers from its copy", lambda: require_answers(UNFIT, zones.resolver.names))
+    within(SECONDS_FROM_COPY, f"{UNFIT} answers from its copy", lambda: require_answers(UNFIT, zones.resolver.names))
     throughout(MINUTE, require_untouched)
     require_unhealthy(site, UNFIT, *EMPTY)
     code, printed = status(site, UNFIT)
