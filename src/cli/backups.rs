@@ -62,7 +62,7 @@ pub(super) struct Unpack {
     /// On PostgreSQL, the empty target: postgresql://USER:PASSWORD@HOST/DATABASE.
     #[arg(long, env = "ORDAIN_UNPACK_TO", hide_env_values = true, value_name = "URL")]
     to: Option<String>,
-    /// Also if a signed zone loses a key that its parent's DS records may name.
+    /// Also if a signed zone loses a key that its parent may name, or revoked credentials return.
     #[arg(long)]
     force: bool,
     #[command(flatten)]

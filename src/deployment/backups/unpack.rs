@@ -1,6 +1,7 @@
 //! `ordain db unpack`: brings a backup into use without migrating it, for the release that has made its data.
 //!
-//! Invariant: that release knows no ledger, so a backup that lacks a key which a parent may name needs `force`.
+//! Invariant: that release knows no ledger, so a backup needs `force` if it lacks a key that a parent may name, or
+//! has a credential that has ended since.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -14,10 +15,10 @@ use ordain_runtime::clock::Clock;
 use ordain_store::backup::Replacement;
 use ordain_store::repo::admin::deployment;
 use ordain_store::repo::dnssec;
-use ordain_store::{Store, backup_sqlite};
+use ordain_store::{Store, StoreError, backup_sqlite};
 
-use super::restore::report::first_names;
-use super::restore::{lock_sqlite, refused};
+use super::restore::report::{first_names, only_in};
+use super::restore::{contents, lock_sqlite, refused};
 use super::{BackupError, Print, PrivateCopy, failed, failed_with, open_dump, open_file, open_url};
 use crate::deployment::open_store;
 
@@ -62,7 +63,7 @@ impl Unpack<'_> {
             return Err(refused("the target has tables, so create a new database"));
         }
         if !self.force {
-            self.expect_keys_of(&open_store(settings).await?, &std::env::temp_dir()).await?;
+            self.expect_no_harm(&open_store(settings).await?, &std::env::temp_dir()).await?;
         }
         let replacement = Replacement::begin(&target).await?;
         let outcome = async {
@@ -94,7 +95,7 @@ impl Unpack<'_> {
             if !database.copy_to(&upgraded).map_err(failed("write", &upgraded))? {
                 return Err(unknown_keys("the database is missing or damaged"));
             }
-            self.expect_keys_of(&open_file(settings, &upgraded).await?, folder.path()).await?;
+            self.expect_no_harm(&open_file(settings, &upgraded).await?, folder.path()).await?;
         }
         backup_sqlite(file, &ready).map_err(failed("write", &ready))?;
         let suffix = format!(".before-unpack-{}", Clock::system().now().millis());
@@ -105,34 +106,43 @@ impl Unpack<'_> {
         Ok(())
     }
 
-    /// Fails if a zone of `upgraded` would lose a key that its parent may name. `folder` gets a copy of the backup.
-    async fn expect_keys_of(&self, upgraded: &Store, folder: &Path) -> Result<(), BackupError> {
+    /// Compares the backup, of which `folder` gets a copy, with `upgraded`. One refusal names all that `force` accepts.
+    async fn expect_no_harm(&self, upgraded: &Store, folder: &Path) -> Result<(), BackupError> {
         match upgraded.schema_version().await.map_err(unknown_keys)? {
             None => return Err(unknown_keys("the configured database is empty")),
-            // The upgrade has failed, so this release has made no keys.
+            // The upgrade has failed, so this release has changed nothing.
             Some(version) if version < Store::latest_version() => return Ok(()),
             Some(_) => {}
         }
-        let mut signed =
-            upgraded.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await.map_err(unknown_keys)?;
-        signed.retain(|(_, keys)| keys.may_have_ds());
-        if signed.is_empty() {
-            return Ok(());
-        }
         let backup = PrivateCopy::of(self.settings, self.file, folder).await?;
-        let saved = backup.store.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await?;
-        let saved: HashSet<_> = saved.iter().flat_map(entry_keys).collect();
-        signed.retain(|zone| !entry_keys(zone).all(|key| saved.contains(&key)));
-        if signed.is_empty() {
-            return Ok(());
+        let mut harms = Vec::new();
+        if let Some(zones) = zones_that_lose_keys(upgraded, &backup.store).await.map_err(unknown_keys)? {
+            harms.push(format!(
+                "zones would fail validation, because the backup lacks their key-signing keys ({zones}); unless their \
+                 parents have no DS records of those, run `ordain zone dnssec disable ZONE` for each while this \
+                 release is running, and wait until it is unsigned"
+            ));
         }
-        Err(refused(format!(
-            "zones would fail validation, because the backup lacks their key-signing keys ({}). While this \
-             release is running, run `ordain zone dnssec disable ZONE` for each, and wait until it is unsigned. If \
-             their parents have no DS records of those keys, add --force",
-            first_names(signed.iter().map(|(name, _)| name.as_str()).collect(), " ")
-        )))
+        if let Some(revived) = only_in(&contents(&backup.store).await?, &contents(upgraded).await?) {
+            harms.push(format!(
+                "credentials that have ended would work again ({revived}); revoke them once the old release runs"
+            ));
+        }
+        match harms.is_empty() {
+            true => Ok(()),
+            false => Err(refused(format!("{}; to go on, add --force", harms.join("; also, ")))),
+        }
     }
+}
+
+/// Names the zones of `upgraded` with a key that their parent may name, and that `backup` lacks.
+async fn zones_that_lose_keys(upgraded: &Store, backup: &Store) -> Result<Option<String>, StoreError> {
+    let mut signed = upgraded.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await?;
+    let saved = backup.read(|tx| Box::pin(dnssec::of_live_zones(tx))).await?;
+    let saved: HashSet<_> = saved.iter().flat_map(entry_keys).collect();
+    signed.retain(|zone| zone.1.may_have_ds() && !entry_keys(zone).all(|key| saved.contains(&key)));
+    let names = Vec::from_iter(signed.iter().map(|(name, _)| name.as_str()));
+    Ok((!names.is_empty()).then(|| first_names(names, " ")))
 }
 
 fn unknown_keys(cause: impl Display) -> BackupError {

@@ -110,11 +110,13 @@ async fn restore_says_what_changes_and_keeps_the_old_database() {
 }
 
 #[tokio::test]
-async fn revert_refuses_to_lose_a_key_that_a_parent_may_name() {
+async fn revert_refuses_to_lose_a_key_or_a_revocation() {
     let mut host = BackedUp::new();
     assert!(host.db("unpack", "backup.db", &[]).unwrap_err().contains("stop Ordain first"));
     let signing = format!("{}/dnssec", create_zone(&host.server, "signed.example."));
     host.server.put(&signing, json!({"enabled": true})).is(200);
+    let key = host.server.read("/v2/tsigkeys")["tsigkeys"][0]["id"].as_str().unwrap().to_owned();
+    host.server.delete(&format!("/v2/tsigkeys/{key}")).is(204);
     host.server.kill();
     let database = rusqlite::Connection::open(host.path("ordain.db")).unwrap();
     // A zone that has moved in has a DS record at once, and no wait for caches.
@@ -125,6 +127,7 @@ async fn revert_refuses_to_lose_a_key_that_a_parent_may_name() {
 
     let refusal = host.db("unpack", "backup.db", &[]).unwrap_err();
     assert!(refusal.contains("key-signing keys (signed.example.)"), "{refusal}");
+    assert!(refusal.contains("would work again (TSIG keys: 1 (key))"), "{refusal}");
     assert!(host.db("unpack", "ordain.toml", &["--force"]).is_err());
     assert_eq!(host.files("ordain.db.before-unpack-"), [""; 0]);
     host.db("unpack", "signed.db", &[]).unwrap();

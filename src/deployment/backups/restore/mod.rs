@@ -125,7 +125,7 @@ pub(super) fn refused(reason: impl Into<String>) -> BackupError {
     BackupError::Refused(format!("{}; nothing was changed", reason.into()))
 }
 
-async fn contents(store: &Store) -> Result<Contents, StoreError> {
+pub(super) async fn contents(store: &Store) -> Result<Contents, StoreError> {
     store.read(|tx| Box::pin(Contents::read(tx))).await
 }
 

@@ -86,7 +86,7 @@ fn in_both<'a>(
 }
 
 /// Lists the tokens, keys and shares that only `one` has, such as "TSIG keys: 2 (a, b), shares: 1 (example.org. with shop)".
-fn only_in(one: &Contents, other: &Contents) -> Option<String> {
+pub(in crate::deployment::backups) fn only_in(one: &Contents, other: &Contents) -> Option<String> {
     let mut parts = Vec::new();
     for (kind, all) in &one.access {
         let theirs = other.access.get(kind);
