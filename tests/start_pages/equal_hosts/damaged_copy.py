@@ -5,6 +5,7 @@ import re
 import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager
 
 from cluster.load import SIGNER_TYPES
 from kit import holds_until, require, throughout, until
@@ -32,10 +33,15 @@ from equal_hosts.sample_zones import (
 )
 from equal_hosts.servers import sql
 from equal_hosts.service import await_end, kill, start, status, stop
-from equal_hosts.site import HOME, SERVICE_PID, Site
+from equal_hosts.site import HOME, SERVICE_PID, THREE, Site
 
 OTHER_DEPLOYMENT = "ns5"
 KILLS = 6
+
+
+def alone(site: Site) -> AbstractContextManager[None]:
+    """A host answers from its copy only while it reaches no newer host."""
+    return site.cut(VICTIM, "db1", *(host for host in THREE if host != VICTIM))
 
 
 def kill_while_writing(zones: SampleZones) -> None:
@@ -72,7 +78,7 @@ def kill_while_writing(zones: SampleZones) -> None:
                 await_copies(site, (VICTIM,))
                 site.run(VICTIM, kill_at_next_write)
                 await_end(site, VICTIM)
-                with site.cut(VICTIM, "db1"):
+                with alone(site):
                     watch_start(site, VICTIM, WWW, ADDRESS)
                     found = served()
                     require(found >= least, f"the copy has {found} changes, after it had {least}")
@@ -136,7 +142,7 @@ def start_with_unusable_copy(zones: SampleZones) -> None:
     until(lambda: require_warning(site, VICTIM))
     await_copies(site, (VICTIM,))
     kill(site, VICTIM)
-    with site.cut(VICTIM, "db1"):
+    with alone(site):
         start_from_copy(zones, VICTIM)
         stop(site, VICTIM)
 

@@ -22,10 +22,11 @@ DENIAL = {NSEC_ZONE: "--denial nsec", NSEC3_ZONE: "--denial nsec3"}
 DEFAULT_POOL, PRIVATE_POOL = "794ccc2c-d751-44fe-b57f-8894c9f5c842", "00000000-0000-4000-8000-000000000001"
 # Central needs this for a zone in the private pool.
 SCHEDULER = "ORDAIN__CENTRAL__SCHEDULER_FILTERS=pool_id_attribute,in_doubt_default_pool"
+# A new key waits for the longest TTL before its CDS records appear, and no response may change during a scenario.
 RECORDS = f"""$TTL 600
 @ SOA ns1.{ZONE} admin 1 3600 600 1209600 60
 @ NS ns1.{ZONE}
-@ MX 10 www
+@ 7200 MX 10 www
 www A {ADDRESS}
 www 77 AAAA 2001:db8::80
 alias CNAME www
