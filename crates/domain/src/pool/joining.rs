@@ -3,6 +3,8 @@
 //! A pool file marks such a server with an attribute that has its name and the address at which it is polled, such as
 //! `ns_joining_1: "ns4.example.org. 198.51.100.4"`. A change that adds names together with servers needs no mark.
 //!
+//! In a stored pool, the attribute ends with the priority of the NS record.
+//!
 //! Invariant: a stored pool has the attribute exactly while it lacks the server's NS record. So a file may keep the
 //! attribute, and applying that file again changes nothing.
 
@@ -21,8 +23,16 @@ pub fn is_attribute(key: &str) -> bool {
 
 /// Parses an attribute's value.
 pub fn parse(value: &str) -> Option<(Name, HostPort)> {
-    let (name, address) = value.split_once(' ')?;
-    Some((Name::parse(name).ok()?, address.trim().parse().ok()?))
+    parse_with_priority(value).map(|(name, at, _)| (name, at))
+}
+
+fn parse_with_priority(value: &str) -> Option<(Name, HostPort, Option<u16>)> {
+    let mut words = value.split_whitespace();
+    let (name, at) = (Name::parse(words.next()?).ok()?, words.next()?.parse().ok()?);
+    let priority = words.next().map(str::parse).transpose().ok()?;
+    let is_valid =
+        words.next().is_none() && priority.is_none_or(|one| (1..=super::MAX_PRIORITY).contains(&one));
+    is_valid.then_some((name, at, priority))
 }
 
 /// The servers of a stored pool that wait for their NS records.
@@ -49,8 +59,15 @@ pub fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
     let is_new =
         |name: &Name| has_record(&declared, name) && stored.is_some_and(|old| !has_record(old, name));
     let names = Vec::from_iter(servers(&declared).into_iter().map(|(name, _)| name).filter(is_new));
-    declared.ns_records.retain(|record| !names.contains(&record.hostname));
     retain_attributes(&mut declared, |name| names.contains(name));
+    for (_, value) in declared.attributes.iter_mut().filter(|(key, _)| is_attribute(key)) {
+        if let Some((name, at)) = parse(value)
+            && let Some(record) = declared.ns_records.iter().find(|record| record.hostname == name)
+        {
+            *value = format!("{name} {at} {}", record.priority);
+        }
+    }
+    declared.ns_records.retain(|record| !names.contains(&record.hostname));
     declared
 }
 
@@ -100,7 +117,10 @@ fn has_record(pool: &Pool, name: &Name) -> bool {
 fn add_record(pool: &mut Pool, hostname: Name) {
     if !has_record(pool, &hostname) {
         let last = pool.ns_records.iter().map(|record| record.priority).max().unwrap_or(0);
-        let priority = last.saturating_add(1).min(super::MAX_PRIORITY);
+        let values = pool.attributes.iter().filter(|(key, _)| is_attribute(key));
+        let mut marks = values.filter_map(|(_, value)| parse_with_priority(value));
+        let declared = marks.find(|(name, ..)| *name == hostname).and_then(|(.., priority)| priority);
+        let priority = declared.unwrap_or_else(|| last.saturating_add(1).min(super::MAX_PRIORITY));
         pool.ns_records.push(NsRecord { id: NsRecordId::random(), hostname, priority });
     }
 }
@@ -165,6 +185,27 @@ mod tests {
             let pool = withheld(file, Some(stored));
             assert_eq!((pool.ns_records.len(), servers(&pool).len()), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn servers_get_their_declared_priorities_in_any_order_of_admission() {
+        let mut file = pool("native", &["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
+        add_record(&mut file, Name::parse("ns3.example.org.").unwrap());
+        for (record, priority) in file.ns_records.iter_mut().zip([20, 10, 30]) {
+            record.priority = priority;
+        }
+        let mut one = pool("native", &["192.0.2.1"]);
+        one.ns_records.truncate(1);
+        let priorities = |pool: &Pool| {
+            Vec::from_iter(pool.ns_in_order().iter().map(|record| (record.hostname.clone(), record.priority)))
+        };
+        let mut stored = withheld(file.clone(), Some(&one));
+        assert_eq!(servers(&stored).len(), 2);
+        assert_eq!(priorities(&declared(&stored)), priorities(&file));
+        for name in ["ns3.example.org.", "ns2.example.org."] {
+            admit(&mut stored, &Name::parse(name).unwrap());
+        }
+        assert_eq!(priorities(&stored), priorities(&file));
     }
 
     #[test]
