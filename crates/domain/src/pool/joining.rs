@@ -3,8 +3,6 @@
 //! A pool file marks such a server with an attribute that has its name and the address at which it is polled, such as
 //! `ns_joining_1: "ns4.example.org. 198.51.100.4"`. A change that adds names together with servers needs no mark.
 //!
-//! In a stored pool, the attribute ends with the priority of the NS record.
-//!
 //! Invariant: a stored pool has the attribute exactly while it lacks the server's NS record. So a file may keep the
 //! attribute, and applying that file again changes nothing.
 
@@ -16,6 +14,9 @@ use crate::ids::NsRecordId;
 pub const ATTRIBUTE_PREFIX: &str = "ns_joining_";
 /// The start of the attributes that Ordain sets. They stay although a file lacks them.
 const OWN_PREFIX: &str = "ns_joining_auto_";
+/// With a name, the key under which a stored pool keeps the priority of a withheld record. It is apart from the mark,
+/// because release 0.7.0 deletes a mark that it cannot read.
+pub(super) const PRIORITY_PREFIX: &str = "ns_priority_";
 
 pub fn is_attribute(key: &str) -> bool {
     key.starts_with(ATTRIBUTE_PREFIX)
@@ -23,16 +24,8 @@ pub fn is_attribute(key: &str) -> bool {
 
 /// Parses an attribute's value.
 pub fn parse(value: &str) -> Option<(Name, HostPort)> {
-    parse_with_priority(value).map(|(name, at, _)| (name, at))
-}
-
-fn parse_with_priority(value: &str) -> Option<(Name, HostPort, Option<u16>)> {
-    let mut words = value.split_whitespace();
-    let (name, at) = (Name::parse(words.next()?).ok()?, words.next()?.parse().ok()?);
-    let priority = words.next().map(str::parse).transpose().ok()?;
-    let is_valid =
-        words.next().is_none() && priority.is_none_or(|one| (1..=super::MAX_PRIORITY).contains(&one));
-    is_valid.then_some((name, at, priority))
+    let (name, address) = value.split_once(' ')?;
+    Some((Name::parse(name).ok()?, address.trim().parse().ok()?))
 }
 
 /// The servers of a stored pool that wait for their NS records.
@@ -59,15 +52,11 @@ pub fn withheld(mut declared: Pool, stored: Option<&Pool>) -> Pool {
     let is_new =
         |name: &Name| has_record(&declared, name) && stored.is_some_and(|old| !has_record(old, name));
     let names = Vec::from_iter(servers(&declared).into_iter().map(|(name, _)| name).filter(is_new));
-    retain_attributes(&mut declared, |name| names.contains(name));
-    for (_, value) in declared.attributes.iter_mut().filter(|(key, _)| is_attribute(key)) {
-        if let Some((name, at)) = parse(value)
-            && let Some(record) = declared.ns_records.iter().find(|record| record.hostname == name)
-        {
-            *value = format!("{name} {at} {}", record.priority);
-        }
+    declared.attributes.retain(|key, _| !key.starts_with(PRIORITY_PREFIX));
+    for record in declared.ns_records.extract_if(.., |record| names.contains(&record.hostname)) {
+        declared.attributes.insert(priority_key(&record.hostname), record.priority.to_string());
     }
-    declared.ns_records.retain(|record| !names.contains(&record.hostname));
+    retain_attributes(&mut declared, |name| names.contains(name));
     declared
 }
 
@@ -114,13 +103,15 @@ fn has_record(pool: &Pool, name: &Name) -> bool {
     pool.ns_records.iter().any(|record| record.hostname == *name)
 }
 
+fn priority_key(name: &Name) -> String {
+    format!("{PRIORITY_PREFIX}{}", name.key())
+}
+
 fn add_record(pool: &mut Pool, hostname: Name) {
+    let kept = pool.attributes.remove(&priority_key(&hostname)).and_then(|text| text.parse().ok());
     if !has_record(pool, &hostname) {
         let last = pool.ns_records.iter().map(|record| record.priority).max().unwrap_or(0);
-        let values = pool.attributes.iter().filter(|(key, _)| is_attribute(key));
-        let mut marks = values.filter_map(|(_, value)| parse_with_priority(value));
-        let declared = marks.find(|(name, ..)| *name == hostname).and_then(|(.., priority)| priority);
-        let priority = declared.unwrap_or_else(|| last.saturating_add(1).min(super::MAX_PRIORITY));
+        let priority = kept.unwrap_or_else(|| last.saturating_add(1).min(super::MAX_PRIORITY));
         pool.ns_records.push(NsRecord { id: NsRecordId::random(), hostname, priority });
     }
 }
@@ -205,7 +196,7 @@ mod tests {
         for name in ["ns3.example.org.", "ns2.example.org."] {
             admit(&mut stored, &Name::parse(name).unwrap());
         }
-        assert_eq!(priorities(&stored), priorities(&file));
+        assert_eq!((priorities(&stored), &stored.attributes), (priorities(&file), &file.attributes));
     }
 
     #[test]

@@ -130,6 +130,7 @@ fn is_setting(attribute: &str) -> bool {
     [dnssec::POOL_ATTRIBUTE, OWN_SERIALS_ATTRIBUTE].contains(&attribute)
         || super::ns_addresses::is_attribute(attribute)
         || super::joining::is_attribute(attribute)
+        || attribute.starts_with(super::joining::PRIORITY_PREFIX)
         || super::visibility::is_transfer_attribute(attribute)
 }
 
