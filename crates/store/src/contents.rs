@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordain_domain::ids::ZoneId;
+use ordain_domain::time::Timestamp;
 use uuid::Uuid;
 
 use super::value::args;
@@ -41,7 +42,8 @@ pub struct StoredZone {
 }
 
 impl Contents {
-    pub async fn read(tx: &mut dyn Tx) -> Result<Self, StoreError> {
+    /// Leaves out the tokens that have expired at `now`.
+    pub async fn read(tx: &mut dyn Tx, now: Timestamp) -> Result<Self, StoreError> {
         let mut contents = Self::default();
         let sql = "SELECT id, name, generation, id IN (SELECT zone_id FROM key_holds WHERE NOT is_confirmed) AS is_held \
                    FROM zones WHERE deleted = '0' AND action <> 'DELETE' AND kind <> 'CATALOG'";
@@ -55,7 +57,9 @@ impl Contents {
         }
         for (table, kind, name) in ACCESS_TABLES {
             let names = contents.access.entry(kind).or_default();
-            for mut row in tx.rows(format!("SELECT id, {name} AS name FROM {table}"), args![]).await? {
+            let end = if table.ends_with("_tokens") { "expires_at" } else { "CAST(NULL AS BIGINT)" };
+            let sql = format!("SELECT id, {name} AS name FROM {table} WHERE COALESCE({end} > $1, TRUE)");
+            for mut row in tx.rows(sql, args![now]).await? {
                 let id: Uuid = row.id("id")?;
                 names.insert(id, row.text_opt("name")?.unwrap_or_else(|| id.to_string()));
             }

@@ -3,7 +3,7 @@
 //! Invariant: that release knows no ledger, so a backup needs `force` if it lacks a key that a parent may name, or
 //! has a credential that has ended since.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Display;
 use std::path::Path;
 
@@ -11,9 +11,10 @@ use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_domain::dns::name::Name;
 use ordain_domain::dnssec::lifecycle::Lifecycle;
+use ordain_domain::suggestion::printable;
 use ordain_runtime::clock::Clock;
 use ordain_store::backup::Replacement;
-use ordain_store::repo::admin::deployment;
+use ordain_store::repo::admin::{deployment, tsig_keys};
 use ordain_store::repo::dnssec;
 use ordain_store::{Store, StoreError, backup_sqlite};
 
@@ -26,7 +27,7 @@ use crate::deployment::open_store;
 /// place. Its schema stays as it is.
 ///
 /// # Errors
-/// If the backup is unusable or would break a signed zone, or the target fails or is in use. Nothing is then changed.
+/// If the backup is unusable or would undo a key or a revocation, or the target fails or is in use. Nothing is then changed.
 #[inline(never)]
 pub fn unpack<'a>(
     settings: &'a Settings,
@@ -40,7 +41,7 @@ pub fn unpack<'a>(
         match (url, &settings.database.url) {
             (Some(url), DatabaseUrl::Postgres(_)) => unpack.load_postgres(url).await,
             (Some(url), _) if force => unpack.load_postgres(url).await,
-            (Some(_), _) => Err(unknown_keys("the configuration names no PostgreSQL database")),
+            (Some(_), _) => Err(unchecked("the configuration names no PostgreSQL database")),
             (None, DatabaseUrl::SqliteFile(database)) => unpack.replace_sqlite(database).await,
             (None, _) => Err(refused("name an empty PostgreSQL database with --to")),
         }
@@ -93,7 +94,7 @@ impl Unpack<'_> {
         }
         if !self.force {
             if !database.copy_to(&upgraded).map_err(failed("write", &upgraded))? {
-                return Err(unknown_keys("the database is missing or damaged"));
+                return Err(unchecked("the database is missing or damaged"));
             }
             self.expect_no_harm(&open_file(settings, &upgraded).await?, folder.path()).await?;
         }
@@ -108,15 +109,15 @@ impl Unpack<'_> {
 
     /// Compares the backup, of which `folder` gets a copy, with `upgraded`. One refusal names all that `force` accepts.
     async fn expect_no_harm(&self, upgraded: &Store, folder: &Path) -> Result<(), BackupError> {
-        match upgraded.schema_version().await.map_err(unknown_keys)? {
-            None => return Err(unknown_keys("the configured database is empty")),
+        match upgraded.schema_version().await.map_err(unchecked)? {
+            None => return Err(unchecked("the configured database is empty")),
             // The upgrade has failed, so this release has changed nothing.
             Some(version) if version < Store::latest_version() => return Ok(()),
             Some(_) => {}
         }
-        let backup = PrivateCopy::of(self.settings, self.file, folder).await?;
+        let backup = PrivateCopy::of(self.settings, self.file, folder).await.map_err(unchecked)?;
         let mut harms = Vec::new();
-        if let Some(zones) = zones_that_lose_keys(upgraded, &backup.store).await.map_err(unknown_keys)? {
+        if let Some(zones) = zones_that_lose_keys(upgraded, &backup.store).await.map_err(unchecked)? {
             harms.push(format!(
                 "zones would fail validation, because the backup lacks their key-signing keys ({zones}); unless their \
                  parents have no DS records of those, run `ordain zone dnssec disable ZONE` for each while this \
@@ -126,6 +127,11 @@ impl Unpack<'_> {
         if let Some(revived) = only_in(&contents(&backup.store).await?, &contents(upgraded).await?) {
             harms.push(format!(
                 "credentials that have ended would work again ({revived}); revoke them once the old release runs"
+            ));
+        }
+        if let Some(keys) = replaced_secrets(upgraded, &backup.store).await.map_err(unchecked)? {
+            harms.push(format!(
+                "TSIG keys would get their earlier secrets ({keys}); replace those once the old release runs"
             ));
         }
         match harms.is_empty() {
@@ -145,9 +151,19 @@ async fn zones_that_lose_keys(upgraded: &Store, backup: &Store) -> Result<Option
     Ok((!names.is_empty()).then(|| first_names(names, " ")))
 }
 
-fn unknown_keys(cause: impl Display) -> BackupError {
+/// Names the TSIG keys that have another secret in `backup`.
+async fn replaced_secrets(upgraded: &Store, backup: &Store) -> Result<Option<String>, StoreError> {
+    let current = upgraded.read(|tx| Box::pin(tsig_keys::all(tx, u32::MAX))).await?;
+    let saved = backup.read(|tx| Box::pin(tsig_keys::all(tx, u32::MAX))).await?;
+    let saved: HashMap<_, _> = saved.iter().map(|key| (key.id, &key.secret)).collect();
+    let replaced = current.iter().filter(|key| saved.get(&key.id).is_some_and(|old| **old != key.secret));
+    let names = Vec::from_iter(replaced.map(|key| key.name.as_str()));
+    Ok((!names.is_empty()).then(|| printable(&first_names(names, ", "))))
+}
+
+fn unchecked(cause: impl Display) -> BackupError {
     refused(format!(
-        "cannot read the DNSSEC keys in use, which the backup must have: {cause}; to go on, add --force"
+        "cannot compare the keys and credentials in use with the backup: {cause}; to go on, add --force"
     ))
 }
 

@@ -138,6 +138,24 @@ async fn revert_refuses_to_lose_a_key_or_a_revocation() {
 }
 
 #[test]
+fn revert_minds_a_replaced_secret_but_no_expired_token() {
+    let mut host = BackedUp::new();
+    let key = host.server.read("/v2/tsigkeys")["tsigkeys"][0]["id"].as_str().unwrap().to_owned();
+    host.server.patch(&format!("/v2/tsigkeys/{key}"), json!({"secret": "YW5vdGhlciBzZWNyZXQ="})).is(200);
+    host.server.kill();
+    let refusal = host.db("unpack", "backup.db", &[]).unwrap_err();
+    assert!(refusal.contains("would get their earlier secrets (key)"), "{refusal}");
+
+    let config = host.path("ordain.toml");
+    run(&["token", "create", "old", "--project", "p1", "--config", config.to_str().unwrap()]).unwrap();
+    let execute = |sql| rusqlite::Connection::open(host.path("ordain.db")).unwrap().execute(sql, []).unwrap();
+    assert_eq!(execute("UPDATE static_tokens SET expires_at = 1 WHERE name = 'old'"), 1);
+    host.db("backup", "expired.db", &[]).unwrap();
+    execute("DELETE FROM static_tokens WHERE name = 'old'");
+    host.db("unpack", "expired.db", &[]).unwrap();
+}
+
+#[test]
 fn restore_deletes_leftover_copies_except_its_own_source() {
     let mut host = BackedUp::new();
     host.server.kill();

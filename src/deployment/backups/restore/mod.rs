@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use futures::future::LocalBoxFuture;
 use ordain_config::{DatabaseUrl, Settings};
 use ordain_domain::auth::static_token::TokenHash;
+use ordain_runtime::clock::Clock;
 use ordain_store::backup::Draft;
 use ordain_store::contents::Contents;
 use ordain_store::repo::admin::static_tokens;
@@ -126,7 +127,7 @@ pub(super) fn refused(reason: impl Into<String>) -> BackupError {
 }
 
 pub(super) async fn contents(store: &Store) -> Result<Contents, StoreError> {
-    store.read(|tx| Box::pin(Contents::read(tx))).await
+    store.read(|tx| Box::pin(Contents::read(tx, Clock::system().now()))).await
 }
 
 impl Restore<'_> {
