@@ -39,9 +39,9 @@ OTHER_DEPLOYMENT = "ns5"
 KILLS = 6
 
 
-def alone(site: Site) -> AbstractContextManager[None]:
+def alone(site: Site, host: str = VICTIM) -> AbstractContextManager[None]:
     """A host answers from its copy only while it reaches no newer host."""
-    return site.cut(VICTIM, "db1", *(host for host in THREE if host != VICTIM))
+    return site.cut(host, "db1", *(other for other in THREE if other != host))
 
 
 def kill_while_writing(zones: SampleZones) -> None:
@@ -160,12 +160,13 @@ def run_with_read_only_copy(zones: SampleZones, host: str) -> None:
 
 
 def run_with_read_only_disk(zones: SampleZones, host: str) -> None:
-    """Raft cannot start there, so the start does not end. The host must answer all the same."""
+    """Raft cannot start there, so the start does not end. As the last host, it must answer from its copy."""
     site = zones.site
     stop(site, host)
     site.run(host, f"mount --bind --read-only {FOLDER} {FOLDER}; setsid --fork systemctl start ordain &>/dev/null")
-    until(lambda: require_served([host], "A", [f"unwritten.{NSEC_ZONE}"], ADDRESS))
-    until(lambda: require_dns_health(site, host, 200))
+    with alone(site, host):
+        until(lambda: require_served([host], "A", [f"unwritten.{NSEC_ZONE}"], ADDRESS))
+        until(lambda: require_dns_health(site, host, 200))
     status = site.run(host, "ordain status || true")
     require("Read-only file system" in status, f"the status of {host} does not name its disk: {status}")
 
