@@ -101,6 +101,8 @@ def start_installed() -> None:
         umask = int(unit_value("UMask"), 8)
         service = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", umask=umask)
     pid_file(INSTALLED).write_text(str(service.pid))
+    # A service that ends before it is ready would otherwise stay a zombie until the timeout.
+    signal.signal(signal.SIGCHLD, lambda *_: sys.exit("the service has ended"))
     while b"READY=1" not in listener.recv(4096).split():
         pass
 
