@@ -246,8 +246,8 @@ class Pair(Site):
 
     def stop(self, name: str, number: signal.Signals = signal.SIGTERM) -> None:
         threads = Path(f"/proc/{self.send(name, number)}/task")
-        # Nothing has collected its exit code yet, so the main thread stays as a zombie.
-        wait_until(f"{name} has ended", lambda: len(list(threads.iterdir())) == 1)
+        # The main thread stays as a zombie until its exit code is collected.
+        wait_until(f"{name} has ended", lambda: len(list(threads.glob("*"))) <= 1)
         self.processes[name].mark_end()
 
     def restart(self, name: str, settings: Settings | None = None, health: int = 200) -> None:
