@@ -44,6 +44,8 @@ VICTIM = "ns3"
 # A host yields to a heartbeat that is three intervals later. Its own can be one interval later than assumed.
 HEARTBEAT_LEAD = 40
 DRAIN_DELAY = 5
+# The default of `graceful_shutdown_timeout`.
+SHUTDOWN_TIMEOUT = 30
 SECONDARY_EXPIRE = 90
 
 
@@ -262,7 +264,7 @@ def require_distinct_nsids(site: Site) -> None:
     require(len(set(found)) == len(THREE), f"the hosts share an NSID: {found}")
 
 
-def drain(site: Site, host: str) -> None:
+def drain(site: Site, host: str, seconds: int = SECONDS) -> None:
     """A balancer must have time to withdraw the host before its answers end."""
     require_dns_health(site, host, 200)
     began = time.monotonic()
@@ -271,7 +273,7 @@ def drain(site: Site, host: str) -> None:
     answered = 0.0
     while ask_host(host, WWW) == ADDRESS:
         answered = time.monotonic() - began
-        require(answered < DRAIN_DELAY + SECONDS, f"{host} does not stop")
+        require(answered < DRAIN_DELAY + seconds, f"{host} does not stop")
         require(health(site, host, "/healthcheck/dns")[0] != 200, f"/healthcheck/dns passes while {host} drains")
     require(answered > DRAIN_DELAY - 1, f"{host} answered for only {answered:.1f} s of its drain delay")
     await_end(site, host)
@@ -320,7 +322,8 @@ def unusable_database(site: Site) -> None:
         outage = time.monotonic()
         await_outage(site)
         zones.judge(*THREE)
-        drain(site, VICTIM)
+        # Tasks that wait for the database can use the whole time, and the name server stops after them.
+        drain(site, VICTIM, SHUTDOWN_TIMEOUT)
         start_from_copy(zones, VICTIM)
         for host in ("ns1", VICTIM):
             require_dns_health(site, host, 200)
