@@ -167,8 +167,8 @@ def run_with_read_only_disk(zones: SampleZones, host: str) -> None:
     with alone(site, host):
         until(lambda: require_served([host], "A", [f"unwritten.{NSEC_ZONE}"], ADDRESS))
         until(lambda: require_dns_health(site, host, 200))
-    status = site.run(host, "ordain status || true")
-    require("Read-only file system" in status, f"the status of {host} does not name its disk: {status}")
+    # The status names the disk once the host has reached the database again.
+    until(lambda: site.run(host, "ordain status || true", "Read-only file system"))
 
 
 def damaged_copy(site: Site) -> None:
