@@ -53,7 +53,7 @@ impl Rights {
     }
 }
 
-/// Lists set `client_connection_check_interval`, which earlier versions lack.
+/// Sessions need `client_connection_check_interval`, which earlier versions lack.
 const OLDEST_USABLE: i64 = 14;
 const OLDEST_TESTED: i64 = 15;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ordain_domain::dns::record_type::RecordType;
 use ordain_store::fixtures::{at, set, zone};
 use ordain_store::repo::{recordsets, zones};
-use ordain_store::{Mode, Store, Tx, Value};
+use ordain_store::{Connections, Mode, Store, Tx, Value};
 use tokio::time::{sleep, timeout};
 use tokio_postgres::Client;
 
@@ -20,6 +20,7 @@ use crate::support::migrations;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::wait::until_async;
 
 pub(crate) struct Database {
     pub(crate) store: Store,
@@ -165,4 +166,25 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
     until_running(0).await;
     locker.batch_execute("ROLLBACK").await.unwrap();
     assert_eq!(get(search)["metadata"]["total_count"], 14, "12 addresses and 2 serials");
+}
+
+#[tokio::test]
+async fn abandoned_statements_do_not_pile_up_behind_a_lock() {
+    let database = Database::migrated().await;
+    let long = Duration::from_hours(1);
+    let limits = Connections { statement: long, lock: long, ..Connections::default() };
+    let store = Store::open_with(&database.url, limits).await.unwrap();
+    let (holder, observer) = (database.client().await, database.client().await);
+    holder.batch_execute("BEGIN; LOCK TABLE zones").await.unwrap();
+    let sql = "SELECT COUNT(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    let waiting = async || observer.query_one(sql, &[]).await.unwrap().get::<_, i64>(0);
+    for mode in [Mode::Read, Mode::Write] {
+        let mut tx = store.begin(mode).await.unwrap();
+        tokio::select! {
+            _ = tx.query("SELECT id FROM zones".into(), Vec::new()) => panic!("the lock is held"),
+            _ = until_async("the statement to wait", async || waiting().await == 1) => {}
+        }
+        drop(tx);
+        until_async("the server to give up the statement", async || waiting().await == 0).await;
+    }
 }

@@ -353,13 +353,18 @@ impl Connect for Connector {
 /// so that lists are read in index order: if statistics underestimate a zone or project, a bitmap scan would read and
 /// sort all its rows for every page. JIT is disabled because the planner cannot see the keys and limits of a merged
 /// query, and would spend longer on compiling it than it runs. Statements expect a backslash in a literal to be no escape.
+///
+/// The server ends a statement once Ordain has closed its connection. Otherwise each poll that gives up behind a lock
+/// would keep a server process, until none is left. PostgreSQL 13 lacks that setting, and is refused later by its version.
 fn session_sql(limits: &Connections) -> String {
     let millis = |duration: Duration| duration.as_millis().clamp(1, i32::MAX as u128);
     format!(
         "SET statement_timeout = {}; SET lock_timeout = {}; SET idle_in_transaction_session_timeout = {}; \
          SET tcp_keepalives_idle = {alive}; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3; \
          SET tcp_user_timeout = '{alive}s'; SET client_min_messages = warning; \
-         SET enable_bitmapscan = off; SET jit = off; SET standard_conforming_strings = on",
+         SET enable_bitmapscan = off; SET jit = off; SET standard_conforming_strings = on; \
+         SELECT set_config('client_connection_check_interval', '100', FALSE) \
+         WHERE CAST(current_setting('server_version_num') AS INTEGER) >= 140000",
         millis(limits.statement),
         millis(limits.lock),
         millis(limits.idle_in_transaction),

@@ -24,8 +24,7 @@ const COLUMNS: &str = "SELECT attname::text, format_type(atttypid, NULL) FROM pg
 /// Statements take as long as their tables need. The server still ends the session of a process that has died or hangs,
 /// which frees its locks.
 const LONG_SESSION: &str = "SET statement_timeout = 0; SET lock_timeout = '1min'; \
-    SET idle_in_transaction_session_timeout = '10min'; SET client_connection_check_interval = '1s'; \
-    SET tcp_user_timeout = '10min'";
+    SET idle_in_transaction_session_timeout = '10min'; SET tcp_user_timeout = '10min'";
 
 /// A connection outside the pool, for work on whole tables.
 #[derive(Debug)]
