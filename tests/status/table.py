@@ -43,7 +43,7 @@ TABLE: list[Row] = [
     Broken("second-server-token-without-change", Pair, pair.second_token_without_change, "pool check", WARNING, NS2,
            "401|token", instead=CONTROL, is_single=True),
     Broken("second-server-certificate", Pair, pair.second_certificate, "propagation", WARNING, NS2,
-           r"certificate(?!\.example)", instead=CONTROL),
+           r"certificate(?!\.example)", instead=CONTROL, probed_effect="not authoritative for certificate.example"),
     Broken("server-not-joined", Pair, pair.not_joined, "NS names", WARNING, "ns3", "has not joined"),
     Broken("join-stalled", Pair, pair.join_stalled, "propagation", WARNING, r"203\.0\.113\.53", "(?i)quota"),
     Broken("outside-refuses-notify", Pair, outside.refuses_notify, "outside secondary", WARNING, OUTSIDE, "refuses",
