@@ -103,9 +103,12 @@ impl Region {
             .map_or(Ipv4Addr::LOCALHOST.into(), |namespaces| namespaces.host(Way::Services));
         let url = postgres.database().await;
         let name = url.split('/').next_back().unwrap().split('?').next().unwrap().to_owned();
+        // A fault uses row security, which does not apply to a superuser.
+        let owner = format!("CREATE ROLE {name} LOGIN; ALTER DATABASE {name} OWNER TO {name}");
+        postgres.client("postgres").await.batch_execute(&owner).await.unwrap();
         let wires = [SocketAddr::from((Ipv4Addr::LOCALHOST, postgres.port())), rabbit.address()];
         let wires: Vec<Wire> = wires.into_iter().map(|server| Wire::from(host, server)).collect();
-        let database = format!("postgresql://ordain@{}/{name}?sslmode=disable", wires[0].address());
+        let database = format!("postgresql://{name}@{}/{name}?sslmode=disable", wires[0].address());
         let broker = format!("amqp://guest:guest@{}/%2f", wires[1].address());
         let common = format!(
             "transport.kind = \"amqp\"\ntransport.amqp.urls = [\"{broker}\"]\nheartbeat.interval = \"1s\"\n\
@@ -420,10 +423,10 @@ pub(crate) fn settled(status: &Status) -> Option<Settled> {
 const ORACLE: &str = "
 CREATE TABLE seen_serials (place BIGSERIAL, zone UUID, old BIGINT, new BIGINT);
 CREATE TABLE seen_tokens (place BIGSERIAL, resource TEXT, token BIGINT);
-CREATE FUNCTION see_serial() RETURNS TRIGGER LANGUAGE plpgsql AS $$ BEGIN
+CREATE FUNCTION see_serial() RETURNS TRIGGER SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN
     INSERT INTO seen_serials (zone, old, new) VALUES (NEW.id, OLD.serial, NEW.serial); RETURN NULL;
 END $$;
-CREATE FUNCTION see_token() RETURNS TRIGGER LANGUAGE plpgsql AS $$ BEGIN
+CREATE FUNCTION see_token() RETURNS TRIGGER SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN
     INSERT INTO seen_tokens (resource, token) VALUES (NEW.resource, NEW.token); RETURN NULL;
 END $$;
 CREATE TRIGGER see_serial AFTER UPDATE ON zones FOR EACH ROW WHEN (OLD.serial <> NEW.serial)

@@ -101,55 +101,17 @@ async fn killed(region: &mut Region) {
 async fn suspended_between_read_and_write(region: &mut Region) {
     let leader = region.leader().await;
     let (victim, asked) = (other(leader), leader);
-    let (here, there) = (region.client().await, region.client().await);
-    // Match only the recovery query. Other tasks also read zones but write nothing afterwards.
-    let waits = |who: String| {
-        format!(
-            "SELECT COUNT(*) FROM pg_stat_activity WHERE application_name = '{who}' AND wait_event_type = 'Lock' \
-             AND datname = current_database() AND query LIKE '%z.next_attempt_at <= %'"
-        )
-    };
-    let waits_at_all = format!(
-        "SELECT COUNT(*) FROM pg_stat_activity WHERE application_name = 'p{victim}' AND wait_event_type = 'Lock' \
-         AND datname = current_database()"
-    );
-    loop {
-        // The first recovery query blocks on the first table lock and finds nothing. The next blocks on the second lock
-        // and finds every zone.
-        here.batch_execute("BEGIN; LOCK TABLE zones IN ACCESS EXCLUSIVE MODE").await.unwrap();
-        for n in 0..PRODUCERS {
-            region
-                .until("the recovery queries", async |region| {
-                    region.number(&waits(format!("p{n}"))).await > 0
-                })
-                .await;
-        }
-        // Retry if the victim's worker is still busy: it would be suspended holding a zone lock and block the others.
-        if region.number(&waits_at_all).await == 1 {
-            break;
-        }
-        here.batch_execute("COMMIT").await.unwrap();
-        sleep(Duration::from_millis(500)).await;
-    }
-    let backend: i32 = there.query_one("SELECT pg_backend_pid()", &[]).await.unwrap().get(0);
-    let second = tokio::spawn(async move {
-        there.batch_execute("BEGIN; LOCK TABLE zones IN ACCESS EXCLUSIVE MODE").await.unwrap();
-        there
-    });
-    let queued = format!("SELECT COUNT(*) FROM pg_locks WHERE pid = {backend} AND NOT granted");
-    region.until("the second lock", async |region| region.number(&queued).await > 0).await;
+    let holder = region.client().await;
+    holder.batch_execute(&PAUSE_RECOVERY.replace("VICTIM", &format!("p{victim}"))).await.unwrap();
+    holder.batch_execute("SELECT pg_advisory_lock(1, 1)").await.unwrap();
     let before = region.number("SELECT COALESCE(MAX(place), 0) FROM seen_serials").await;
-    let flagged = here.execute(FLAG, &[]).await.unwrap();
-    here.batch_execute("COMMIT").await.unwrap();
-    let there = second.await.unwrap();
-    region
-        .until("the next recovery query", async |region| {
-            region.number(&waits(of(victim).replace(':', ""))).await > 0
-        })
-        .await;
+    let flagged = holder.execute(FLAG, &[]).await.unwrap();
+    let paused = "SELECT COUNT(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory' \
+                  AND query LIKE '%z.next_attempt_at <= %'";
+    region.until("the recovery query", async |region| region.number(paused).await > 0).await;
     region.parts[victim].signal("-STOP");
     let stopped = Instant::now();
-    there.batch_execute("COMMIT").await.unwrap();
+    holder.batch_execute("SELECT pg_advisory_unlock(1, 1)").await.unwrap();
 
     // The victim can only write its results with tokens that are stale by then.
     region
@@ -181,6 +143,18 @@ async fn suspended_between_read_and_write(region: &mut Region) {
     let once = format!("SELECT COUNT(*) FROM seen_serials WHERE place > {before}");
     assert_eq!(region.number(&once).await, i64::try_from(flagged).unwrap());
 }
+
+/// Makes one producer's recovery query wait for a lock, once it sees a zone that [`FLAG`] has marked. A lock on the
+/// table would also stop that producer's other tasks, and its new connections.
+const PAUSE_RECOVERY: &str = "
+CREATE FUNCTION pause(due BIGINT) RETURNS BOOLEAN LANGUAGE plpgsql AS $$ BEGIN
+    IF due = 0 AND current_setting('application_name') = 'VICTIM' AND current_query() LIKE '%z.next_attempt_at <= %' THEN
+        PERFORM pg_advisory_xact_lock_shared(1, 1);
+    END IF;
+    RETURN TRUE;
+END $$;
+CREATE POLICY pause ON zones USING (pause(next_attempt_at));
+ALTER TABLE zones ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY";
 
 /// Marks every zone as changed without waking a worker, as if the wake-up message had been lost.
 const FLAG: &str = "UPDATE zones SET generation = generation + 1, status = 'PENDING', action = 'UPDATE', \
