@@ -354,8 +354,9 @@ impl Connect for Connector {
 /// sort all its rows for every page. JIT is disabled because the planner cannot see the keys and limits of a merged
 /// query, and would spend longer on compiling it than it runs. Statements expect a backslash in a literal to be no escape.
 ///
-/// The server ends a statement once Ordain has closed its connection. Otherwise each poll that gives up behind a lock
-/// would keep a server process, until none is left. PostgreSQL 13 lacks that setting, and is refused later by its version.
+/// The server ends a statement once Ordain has closed its connection, unless it waits for a standby. Otherwise each poll
+/// that gives up behind a lock would keep a server process, until none is left. A shorter interval could flood the log
+/// of `log_lock_waits`. PostgreSQL 13 lacks that setting, and is refused later by its version.
 fn session_sql(limits: &Connections) -> String {
     let millis = |duration: Duration| duration.as_millis().clamp(1, i32::MAX as u128);
     format!(
@@ -363,7 +364,7 @@ fn session_sql(limits: &Connections) -> String {
          SET tcp_keepalives_idle = {alive}; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3; \
          SET tcp_user_timeout = '{alive}s'; SET client_min_messages = warning; \
          SET enable_bitmapscan = off; SET jit = off; SET standard_conforming_strings = on; \
-         SELECT set_config('client_connection_check_interval', '100', FALSE) \
+         SELECT set_config('client_connection_check_interval', '1s', FALSE) \
          WHERE CAST(current_setting('server_version_num') AS INTEGER) >= 140000",
         millis(limits.statement),
         millis(limits.lock),

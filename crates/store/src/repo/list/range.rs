@@ -24,8 +24,10 @@ pub(in crate::repo) const RECORDSETS_BY_ZONE_AND_NAME: &str = "sqlite_autoindex_
 /// Ends a subquery that must run on its own: neither engine moves conditions across a LIMIT.
 const FENCE: &str = " LIMIT 9223372036854775807";
 
-/// The first setting keeps a search on one core.
-const POSTGRES_SETTINGS: &str = "SELECT set_config('max_parallel_workers_per_gather', '0', TRUE), set_config('jit', 'off', TRUE), \
+/// The first setting makes the server abandon a search sooner once Ordain has closed its connection. The second keeps a
+/// search on one core.
+const POSTGRES_SETTINGS: &str = "SELECT set_config('client_connection_check_interval', '100', TRUE), \
+     set_config('max_parallel_workers_per_gather', '0', TRUE), set_config('jit', 'off', TRUE), \
      set_config('enable_seqscan', 'off', TRUE), set_config('enable_sort', 'off', TRUE), \
      set_config('enable_incremental_sort', 'off', TRUE), set_config('plan_cache_mode', 'force_generic_plan', TRUE)";
 
