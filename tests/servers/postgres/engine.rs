@@ -176,7 +176,8 @@ async fn abandoned_statements_do_not_pile_up_behind_a_lock() {
     let store = Store::open_with(&database.url, limits).await.unwrap();
     let (holder, observer) = (database.client().await, database.client().await);
     holder.batch_execute("BEGIN; LOCK TABLE zones").await.unwrap();
-    let sql = "SELECT COUNT(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    let sql = "SELECT COUNT(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' \
+               AND query = 'SELECT id FROM zones'";
     let waiting = async || observer.query_one(sql, &[]).await.unwrap().get::<_, i64>(0);
     for mode in [Mode::Read, Mode::Write] {
         let mut tx = store.begin(mode).await.unwrap();
