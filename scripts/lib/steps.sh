@@ -1,14 +1,16 @@
 # shellcheck shell=bash
 # Runs named steps, and keeps their results for a summary.
 
-summary=() failed=''
+summary=() failed='' running=''
 
 # step NAME COMMAND…: runs the command and records its result and time. A failure fails the run, but later steps still run.
 step() {
     local name=$1 start=$SECONDS result=ok
     shift
     printf '\n=== %s (at %s s)\n' "$name" "$start"
+    running=$name
     "$@" || { result=FAILED failed=1; }
+    running=''
     summary+=("$(printf '%-7s %5s s  %s' "$result" $((SECONDS - start)) "$name")")
 }
 
@@ -35,5 +37,9 @@ step_with() {
 print_summary() { # EXIT_STATUS
     printf '\n=== summary\n'
     printf '%s\n' "${summary[@]}"
-    if [ "$1" = 0 ]; then echo "passed in $SECONDS s"; else echo "FAILED after $SECONDS s"; fi
+    # After a signal, the status is that of the last finished command, and so can be 0.
+    if [ -n "$running" ]; then echo "FAILED: stopped after $SECONDS s, in the step '$running'"
+    elif [ "$1" = 0 ]; then echo "passed in $SECONDS s"
+    else echo "FAILED after $SECONDS s"
+    fi
 }
