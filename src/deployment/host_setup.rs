@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
+use futures::future::LocalBoxFuture;
 use ordain_config::Settings;
 use ordain_runtime::clock::Clock;
 use ordain_store::driver::postgres_url;
@@ -130,11 +131,14 @@ pub async fn why_stale(settings: &Settings) -> anyhow::Result<Option<String>> {
 ///
 /// # Errors
 /// The first problem, with its remedy.
-pub async fn check_broker(settings: &Settings) -> anyhow::Result<()> {
-    match doctor::broker_login_findings(settings).await.first() {
-        Some(finding) => bail!("cannot use the broker {finding}"),
-        None => Ok(()),
-    }
+#[inline(never)] // See `Deployment::launch_boxed`.
+pub fn check_broker(settings: &Settings) -> LocalBoxFuture<'_, anyhow::Result<()>> {
+    Box::pin(async move {
+        match doctor::broker_login_findings(settings).await.first() {
+            Some(finding) => bail!("cannot use the broker {finding}"),
+            None => Ok(()),
+        }
+    })
 }
 
 /// Returns the database with its schema version.

@@ -41,6 +41,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, LockName, Replica};
+use futures::future::BoxFuture;
 use ordain_config::Settings;
 use ordain_domain::auth::policy::PolicyInForce;
 use ordain_domain::service::guards::fitness::Activity;
@@ -215,7 +216,12 @@ impl Assembly {
     }
 
     /// Reconciles the pools, if this process has opened the database.
-    pub(super) async fn reconcile_pools(&self) -> Result<(), StartError> {
+    #[inline(never)] // See `Deployment::launch_boxed`.
+    pub(super) fn reconcile_pools(&self) -> BoxFuture<'_, Result<(), StartError>> {
+        Box::pin(self.reconcile_pools_unboxed())
+    }
+
+    async fn reconcile_pools_unboxed(&self) -> Result<(), StartError> {
         let (store, listening) = {
             let state = self.state.lock();
             (state.store.clone(), state.dns_addresses.clone())
