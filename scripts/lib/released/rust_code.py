@@ -10,6 +10,7 @@ from .build import Build
 from .commands import FENCED_BLOCK, manual_pages
 
 CRATE_ROOT = Path(__file__).with_name("program.rs")
+UPGRADE_STEPS = Path(__file__).with_name("upgrade-steps.patch")
 TIME_LIMIT_SECONDS = 600
 
 
@@ -33,6 +34,8 @@ def compiles_and_passes(source: Path, build: Build) -> bool:
     """Adds the crate root `program.rs` to the release's folder. The compiler and the tests print their own failures."""
     root = shutil.copy(CRATE_ROOT, source)
     (source / "other_blocks.rs").write_text(other_blocks(source))
+    if UPGRADE_STEPS.exists():
+        subprocess.run(["patch", "--strip=1", "--fuzz=0", "--batch", "--input", UPGRADE_STEPS], cwd=source, check=True)
     program = source / "program"
     edition = tomllib.loads((source / "Cargo.toml").read_text())["workspace"]["package"]["edition"]
     command = ["rustc", "--test", root, "-o", program, "--edition", edition, "--cap-lints", "allow"]
