@@ -113,7 +113,11 @@ pub(super) fn zone(scene: &Scene) -> Vec<u8> {
 }
 
 pub(super) fn secondary(scene: &Scene) -> Vec<u8> {
-    of(&json!({"name": SECONDARY_ZONE, "type": "SECONDARY", "masters": [scene.value("master")]}))
+    secondary_named(scene, SECONDARY_ZONE)
+}
+
+pub(super) fn secondary_named(scene: &Scene, name: &str) -> Vec<u8> {
+    of(&json!({"name": name, "type": "SECONDARY", "masters": [scene.value("master")]}))
 }
 
 pub(super) fn tld(scene: &Scene) -> Vec<u8> {

@@ -245,7 +245,10 @@ impl Scene {
             "long_query" => (0..5000).map(|number| format!("{number:x}&")).collect(),
             "recordset_id" => first("GET /v2/zones/{zone_id}/recordsets?type=TXT&limit=1", "recordsets"),
             "service_id" => first("GET /v2/service_statuses", "service_statuses"),
-            "secondary_zone" => made("POST /v2/zones", bodies::secondary(self)),
+            "secondary_zone" => {
+                let name = format!("{}.example.", self.value("unique"));
+                made("POST /v2/zones", bodies::secondary_named(self, &name))
+            }
             "tld_id" => made("POST /v2/tlds", bodies::tld(self)),
             "blacklist_id" => made("POST /v2/blacklists", bodies::blacklist(self)),
             "tsigkey_id" => made("POST /v2/tsigkeys", bodies::tsig_key(self)),
