@@ -139,7 +139,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Empty, "GET /v2/session?zone_id={zone_id}", 200, "4096 patterns").by(Ruled),
         input(Empty, "GET /v2/service_statuses?hostname={pattern}", 200, "a pattern").admin(),
         input(Empty, "GET /v2/service_status?hostname={pattern}", 200, "a pattern").admin(),
-        input(Empty, "POST /v2/zones", 400, "nested objects").body(nested).says("unknown"),
+        input(Empty, "POST /v2/zones", 400, "nested objects").body(nested).says("objects and arrays"),
         input(Empty, "POST /v2/zones", 400, "11 000 attributes").says("attributes")
             .body(|s| zone_with(s, &(0..11_000).map(|n| (format!("{n:x}"), json!(0))).collect())),
         input(Empty, "POST /v2/zones", 202, "120 labels, 100 attributes").body(zone),
@@ -187,7 +187,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Empty, "PATCH /v2/blacklists/{blacklist_id}", 200, "a pattern that backtracks").admin().body(blacklist),
         input(Empty, "DELETE /v2/blacklists/{blacklist_id}", 204, "a pattern that backtracks").admin(),
         input(Empty, "GET /v2/blacklists?limit=max&pattern={pattern}", 200, "a pattern").admin(),
-        input(Empty, "POST /v2/zones", 202, "a name on which a blacklist backtracks")
+        input(Empty, "POST /v2/zones", 400, "a name on which a blacklist backtracks").says("Blacklisted")
             .body(|s| { s.value("blacklist_id"); zone(s) }),
         input(Empty, "POST /v2/tlds", 201, "120 labels").admin().body(tld),
         input(Empty, "GET /v2/tlds/{tld_id}", 200, "120 labels").admin(),
@@ -272,7 +272,7 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| of(&json!({"undo": {}}))),
         input(Rewritten, "GET /v2/changes?limit=max", 200, "150 rewrites of a zone"),
         input(Rewritten, "GET /v2/changes?name={name_pattern}", 200, "64 wildcards for 150 rewrites"),
-        input(Rewritten, "POST /v2/zones/{zone_id}/tasks/rollback", 202, "undo 150 rewrites").harmless()
+        input(Rewritten, "POST /v2/zones/{zone_id}/tasks/rollback", 202, "undo 40 rewrites").harmless()
             .body(|s| of(&json!({"serial": s.value("first_serial")}))),
         input(Rewritten, "DELETE /v2/zones/{zone_id}", 202, "a zone with 150 rewrites"),
 

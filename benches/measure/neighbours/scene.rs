@@ -75,7 +75,7 @@ pub(super) struct Scene {
     reader: Holder,
     neighbour: Holder,
     zone: String,
-    /// The zone's serial before it was filled.
+    /// The zone's serial before it was filled, or before its last 40 rewrites.
     first_serial: String,
     /// The path of the recordset that the other project writes.
     written: String,
@@ -154,7 +154,14 @@ impl Scene {
                 let found = self.call(&format!("GET /v2/zones?name={}", bodies::LARGE_ZONE), b"");
                 self.zone = text(&found["zones"][0]["id"]);
             }
-            Zones::Rewritten => (0..150).for_each(|round| change(bodies::rewrite(round))),
+            Zones::Rewritten => {
+                // A project's share of the journal does not reach back to the first rewrite.
+                (0..110).for_each(|round| change(bodies::rewrite(round)));
+                self.settle();
+                let serial = self.call("GET /v2/zones/{zone_id}", b"")["serial"].to_string();
+                (110..150).for_each(|round| change(bodies::rewrite(round)));
+                self.first_serial = serial;
+            }
             Zones::Crowded => {
                 for (name, count) in [
                     ("token_id", 98),
